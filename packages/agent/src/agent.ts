@@ -1,13 +1,10 @@
-import { hasLease, isServing, ReconcileLoop } from '@muster/core';
-import type {
-  AgentRegistry,
-  AgentSnapshot,
-  CheckpointStore,
-  JobEnd,
-  LoadedUnit,
-  Prober,
-  Systemd,
-} from '@muster/core';
+import type { AgentRegistry, AgentSnapshot } from '@muster/core/interfaces/agent-registry';
+import type { CheckpointStore } from '@muster/core/interfaces/local-state';
+import type { Prober } from '@muster/core/interfaces/prober';
+import type { JobEnd, LoadedUnit, Systemd } from '@muster/core/interfaces/systemd';
+import { hasLease } from '@muster/core/model/lease-term';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
+import { isServing } from '@muster/core/status/condition';
 import { Applier } from './act/applier.ts';
 import type { UnitFirewall } from './act/applier.ts';
 import { AutoPortAllocator } from './act/auto-ports.ts';

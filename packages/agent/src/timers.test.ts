@@ -1,5 +1,6 @@
-import type { TimerState, SystemdTimers } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import type { SystemdTimers } from '@muster/core/interfaces/systemd';
+import type { TimerState } from '@muster/core/model/timer';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { noOpTask } from './decide/unit-task.ts';
 import type { UnitInput } from './decide/unit-task.ts';
 import { timerStampProvider } from './prepare/stamps.ts';

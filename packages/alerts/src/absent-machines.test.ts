@@ -1,4 +1,4 @@
-import type { Machine } from '@muster/core';
+import type { Machine } from '@muster/core/model/machine';
 import { emptyAlertState } from './plan-changes.ts';
 import { absentMachineProblems, isBeingReplaced } from './absent-machines.ts';
 

@@ -1,5 +1,8 @@
-import type { clusterProblemsOf, ClusterSnapshot, DataOperation, Identity } from '@muster/core';
-import type { Restore } from '@muster/core/recovery';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Identity } from '@muster/core/model/access';
+import type { DataOperation } from '@muster/core/model/data-operation';
+import type { Restore } from '@muster/core/recovery/restore';
+import type { clusterProblemsOf } from '@muster/core/status/problems';
 
 /**
  * Returns a `machine-absent` problem for each missing machine. The regular problem ends with the

@@ -1,7 +1,7 @@
 /* Chats read names and commands as mentions, markup and links, so each gets the text as code. */
 
-import { webhookServiceOf } from '@muster/core';
-import type { NotifySettings } from '@muster/core';
+import { webhookServiceOf } from '@muster/core/model/notify';
+import type { NotifySettings } from '@muster/core/model/notify';
 
 export interface WebhookRequest {
   readonly url: string;

@@ -1,22 +1,18 @@
 import type { SendTestAlert } from '@muster/control/common/context';
 import { findClusterProblems } from '@muster/control/problems/find-problems';
-import {
-  downServices,
-  isRecoveringFromUpdate,
-  machineDisplayNames,
-  snapshotOrNull,
-} from '@muster/core';
-import type {
-  AccessRegistry,
-  ClockAndLog,
-  ClusterView,
-  Identity,
-  IdentityView,
-  PlacementExplainer,
-  Leadership,
-  UnitRegistry,
-} from '@muster/core';
-import { isRestorePending, rebootsAsPlanned } from '@muster/core/recovery';
+import type { AccessRegistry, IdentityView } from '@muster/core/interfaces/access';
+import { snapshotOrNull } from '@muster/core/interfaces/cluster-view';
+import type { ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { PlacementExplainer } from '@muster/core/interfaces/explainer';
+import type { Leadership } from '@muster/core/interfaces/leadership';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import type { Identity } from '@muster/core/model/access';
+import { machineDisplayNames } from '@muster/core/model/machine-names';
+import { isRestorePending } from '@muster/core/recovery/restore';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { rebootsAsPlanned } from '@muster/core/status/server-problems';
+import { downServices } from '@muster/core/status/service-impact';
+import { isRecoveringFromUpdate } from '@muster/core/updates/package-undo';
 import type { ServerStatusCache } from '@muster/servers';
 import type { Metrics } from '@muster/telemetry';
 import { absentMachineProblems, isBeingReplaced } from './absent-machines.ts';

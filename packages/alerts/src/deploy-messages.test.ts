@@ -1,4 +1,5 @@
-import type { AlertState, Project, ProjectRevision } from '@muster/core';
+import type { AlertState } from '@muster/core/model/notify';
+import type { Project, ProjectRevision } from '@muster/core/model/project';
 import { encodeNotified, parseNotified } from '../../registry/src/records/notify-codec.ts';
 import { queueDeployMessages } from './deploy-messages.ts';
 import { emptyAlertState } from './plan-changes.ts';

@@ -1,4 +1,6 @@
-import type { AlertEvent, AlertState, ClusterSnapshot, ProjectRevision } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { AlertEvent, AlertState } from '@muster/core/model/notify';
+import type { ProjectRevision } from '@muster/core/model/project';
 import { enqueue } from './plan-changes.ts';
 
 type Records = Pick<

@@ -1,4 +1,4 @@
-import type { AlertState } from '@muster/core';
+import type { AlertState } from '@muster/core/model/notify';
 import { commitSubjectOf, isCoveredByCommit } from './failed-commits.ts';
 import type { CommitFacts } from './failed-commits.ts';
 import { advanceProblemTimes, emptyAlertState, queueDueAlerts } from './plan-changes.ts';

@@ -1,7 +1,10 @@
 import { renderProjects, renderRollout } from '@muster/control/projects/render-projects';
-import { stalledRolloutMs, surgeNameOf, templateOrName } from '@muster/core';
-import type { ClusterSnapshot, PlacementExplainer } from '@muster/core';
-import { isRestorePending } from '@muster/core/recovery';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { PlacementExplainer } from '@muster/core/interfaces/explainer';
+import { isRestorePending } from '@muster/core/recovery/restore';
+import { stalledRolloutMs } from '@muster/core/status/rollout-problems';
+import { surgeNameOf } from '@muster/core/unit-file/surge-name';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import type { AlertSubject, ClusterProblem } from './subjects.ts';
 
 /*

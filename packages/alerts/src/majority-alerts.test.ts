@@ -6,8 +6,9 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
-import type { AlertEvent, ExecResult, NotifySettings, OngoingAlert } from '@muster/core';
-import type { ServerSurvey } from '@muster/core/recovery';
+import type { ExecResult } from '@muster/core/interfaces/exec';
+import type { AlertEvent, NotifySettings, OngoingAlert } from '@muster/core/model/notify';
+import type { ServerSurvey } from '@muster/core/recovery/servers';
 import { seenServer, silentMember } from '../../core/src/testing/servers.ts';
 import { MajorityAlerts } from './majority-alerts.ts';
 

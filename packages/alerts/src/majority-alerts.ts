@@ -1,20 +1,15 @@
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { machineDisplayNames, ReconcileLoop, warnOnce, isJsonObject } from '@muster/core';
-import type {
-  AlertEvent,
-  AlertSettingsRegistry,
-  ClockAndLog,
-  OngoingAlert,
-  Revision,
-} from '@muster/core';
-import {
-  describeQuorum,
-  forgottenServerProblem,
-  noMajorityRemedy,
-  quorumStatusOf,
-} from '@muster/core/recovery';
-import type { ServerSurvey } from '@muster/core/recovery';
+import type { AlertSettingsRegistry } from '@muster/core/interfaces/unit-registry';
+import { machineDisplayNames } from '@muster/core/model/machine-names';
+import type { AlertEvent, OngoingAlert } from '@muster/core/model/notify';
+import type { Revision } from '@muster/core/model/unit';
+import { describeQuorum, forgottenServerProblem, noMajorityRemedy, quorumStatusOf } from '@muster/core/recovery/servers';
+import type { ServerSurvey } from '@muster/core/recovery/servers';
+import { warnOnce } from '@muster/core/runtime/log';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
+import { isJsonObject } from '@muster/core/text/json-fields';
 import { StateFile } from '@muster/host';
 import { emptyAlertState } from './plan-changes.ts';
 import { createAlertSender } from './sender.ts';

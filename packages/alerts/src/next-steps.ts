@@ -1,5 +1,5 @@
-import { detailsHintOf } from '@muster/core';
-import type { clusterProblemsOf } from '@muster/core';
+import { detailsHintOf } from '@muster/core/status/details-hint';
+import type { clusterProblemsOf } from '@muster/core/status/problems';
 
 /** The steps of one alert fit into the shortest message, with its title and packages. */
 const maxLength = 1100;

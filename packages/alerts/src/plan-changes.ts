@@ -1,5 +1,6 @@
-import { templateOrName } from '@muster/core';
-import type { AlertEvent, AlertState, OngoingAlert, Revision } from '@muster/core';
+import type { AlertEvent, AlertState, OngoingAlert } from '@muster/core/model/notify';
+import type { Revision } from '@muster/core/model/unit';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import type { AlertSubject } from './subjects.ts';
 
 /** The problems of the cluster at one moment, by subject key. */

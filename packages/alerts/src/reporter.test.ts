@@ -1,5 +1,5 @@
-import type { AlertState } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import type { AlertState } from '@muster/core/model/notify';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { MemoryIdentityStore, MemoryStore, openRegistryOn } from '@muster/registry';
 import type { Registry, Store } from '@muster/registry';
 import { silentLog } from '../../registry/src/fake-registry.ts';

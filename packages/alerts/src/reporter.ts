@@ -1,12 +1,13 @@
-import { backoffMs, ConflictError, linkSignals, untilSnapshot, warnOnce } from '@muster/core';
-import type {
-  ClockAndLog,
-  ClusterSnapshot,
-  ClusterView,
-  Leadership,
-  AlertState,
-} from '@muster/core';
-import { isRestorePending } from '@muster/core/recovery';
+import { untilSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { Leadership } from '@muster/core/interfaces/leadership';
+import type { AlertState } from '@muster/core/model/notify';
+import { isRestorePending } from '@muster/core/recovery/restore';
+import { backoffMs } from '@muster/core/runtime/backoff';
+import { ConflictError } from '@muster/core/runtime/errors';
+import { warnOnce } from '@muster/core/runtime/log';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { linkSignals } from '@muster/core/runtime/signals';
 import { queueDeployMessages } from './deploy-messages.ts';
 import {
   queueDueAlerts,

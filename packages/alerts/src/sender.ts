@@ -1,13 +1,10 @@
 import { httpRequestOnce } from '@muster/client';
 import type { UnitCommandRequest } from '@muster/control/runs/run-own-command';
-import { messageOf, shortList } from '@muster/core';
-import type {
-  AlertEvent,
-  AlertState,
-  AlertSettingsRegistry,
-  ExecResult,
-  NotifySettings,
-} from '@muster/core';
+import type { ExecResult } from '@muster/core/interfaces/exec';
+import type { AlertSettingsRegistry } from '@muster/core/interfaces/unit-registry';
+import type { AlertEvent, AlertState, NotifySettings } from '@muster/core/model/notify';
+import { messageOf } from '@muster/core/runtime/errors';
+import { shortList } from '@muster/core/text/first-few';
 import { adaptToChat } from './chat-requests.ts';
 import { statusStep } from './next-steps.ts';
 import type { DeliveryResult } from './plan-changes.ts';

@@ -1,4 +1,4 @@
-import type { AlertState } from '@muster/core';
+import type { AlertState } from '@muster/core/model/notify';
 import { emptyAlertState, queueDueAlerts } from './plan-changes.ts';
 import { formatAlertBody } from './sender.ts';
 import { groupProblemsBySubject } from './subjects.ts';

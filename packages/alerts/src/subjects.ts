@@ -1,6 +1,7 @@
-import { templateOf } from '@muster/core';
-import type { clusterProblemsOf, OngoingAlert } from '@muster/core';
-import type { ServerSurvey } from '@muster/core/recovery';
+import type { OngoingAlert } from '@muster/core/model/notify';
+import type { ServerSurvey } from '@muster/core/recovery/servers';
+import type { clusterProblemsOf } from '@muster/core/status/problems';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import { nextStepsOf } from './next-steps.ts';
 
 export type ClusterProblem = ReturnType<typeof clusterProblemsOf>[number];

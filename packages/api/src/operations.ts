@@ -1,5 +1,5 @@
 import type { ControlContext, PrometheusExporter } from '@muster/control/common/context';
-import { recordVersion } from '@muster/core';
+import { recordVersion } from '@muster/core/model/releases';
 import type { VersionBody } from '@muster/protocol';
 import { accessOperations } from './access/operations.ts';
 import { backupOperations } from './backups/operations.ts';

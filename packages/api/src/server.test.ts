@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { UnitInspector } from '@muster/core';
+import type { UnitInspector } from '@muster/core/interfaces/inspector';
 import type { WaitProgressLine } from '@muster/protocol';
 import { realClock } from '../../registry/src/store/real-clock.ts';
 import { PlacedCluster } from '../../registry/src/testing/placed-cluster.ts';

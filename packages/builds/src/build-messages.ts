@@ -1,4 +1,4 @@
-import { formatBytes } from '@muster/core';
+import { formatBytes } from '@muster/core/text/quantities';
 import { buildElsewhereAdvice } from './choose-machine.ts';
 import { findOlderMachine, findOtherDistribution } from './older-machine.ts';
 import { settingsPlaceOf } from './run-builder.ts';

@@ -1,4 +1,4 @@
-import type { ExecOutput } from '@muster/core';
+import type { ExecOutput } from '@muster/core/interfaces/exec';
 import { BuilderChannel } from './builder-channel.ts';
 
 function channelThatReplies(text: string): BuilderChannel {

@@ -1,8 +1,9 @@
 import { StringDecoder } from 'node:string_decoder';
 import { setImmediate } from 'node:timers/promises';
 import type { RemoteRun } from '@muster/client';
-import { CommandFailedError, escapeControls } from '@muster/core';
-import type { ExecOutput } from '@muster/core';
+import type { ExecOutput } from '@muster/core/interfaces/exec';
+import { CommandFailedError } from '@muster/core/runtime/command-errors';
+import { escapeControls } from '@muster/core/text/printable';
 
 /** The requests that builder.sh knows. */
 type BuilderStep = 'prepare' | 'build' | 'list' | 'disk-size' | 'make-room' | 'send' | 'clean';

@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
-import { CommandFailedError, formatBytes } from '@muster/core';
+import { CommandFailedError } from '@muster/core/runtime/command-errors';
+import { formatBytes } from '@muster/core/text/quantities';
 import type { MachineBody } from '@muster/protocol';
 import { findOlderMachine } from './older-machine.ts';
 import type { BuilderSpec } from './run-builder.ts';

@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { gzipSync } from 'node:zlib';
-import { makeManifest } from '@muster/core/files';
-import type { ManifestEntry } from '@muster/core/files';
+import { makeManifest } from '@muster/core/files/manifest';
+import type { ManifestEntry } from '@muster/core/files/manifest';
 import { readOutputManifest } from './read-output.ts';
 
 const top = 'd 755 0 \0\0';

@@ -1,9 +1,12 @@
 import { pipeline } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { createGunzip } from 'node:zlib';
-import { CommandFailedError, escapeControls, InvalidInputError } from '@muster/core';
-import { bundleLimits, makeManifestInSteps, pathBelow } from '@muster/core/files';
-import type { Manifest, ManifestEntry } from '@muster/core/files';
+import { bundleLimits, makeManifestInSteps } from '@muster/core/files/manifest';
+import type { Manifest, ManifestEntry } from '@muster/core/files/manifest';
+import { pathBelow } from '@muster/core/files/paths';
+import { CommandFailedError } from '@muster/core/runtime/command-errors';
+import { InvalidInputError } from '@muster/core/runtime/errors';
+import { escapeControls } from '@muster/core/text/printable';
 import type { BuilderChannel } from './builder-channel.ts';
 
 // A build can make its builder send anything. So the listing is read in bounded pieces, between

@@ -1,15 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
-import {
-  CommandFailedError,
-  escapeControls,
-  formatBytes,
-  formatTimeSpan,
-  succeeds,
-  reserveOfDisk,
-} from '@muster/core';
-import { buildCacheDirectoryOf } from '@muster/core/confinement';
-import { bundleLimits } from '@muster/core/files';
-import type { Digest, FileEntry, Manifest } from '@muster/core/files';
+import { bundleLimits } from '@muster/core/files/manifest';
+import type { FileEntry, Manifest } from '@muster/core/files/manifest';
+import type { Digest } from '@muster/core/model/bundle';
+import { reserveOfDisk } from '@muster/core/options/capacity';
+import { buildCacheDirectoryOf } from '@muster/core/projects/builder-unit';
+import { CommandFailedError } from '@muster/core/runtime/command-errors';
+import { succeeds } from '@muster/core/runtime/errors';
+import { escapeControls } from '@muster/core/text/printable';
+import { formatBytes } from '@muster/core/text/quantities';
+import { formatTimeSpan } from '@muster/core/text/time-span';
 import type { BuildJob, BuiltOutput } from '@muster/protocol';
 import { BuildInterruptedError } from './build-interrupted.ts';
 import {

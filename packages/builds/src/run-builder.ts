@@ -2,22 +2,16 @@ import { randomBytes } from 'node:crypto';
 import { constants } from 'node:os';
 import { ApiError } from '@muster/client';
 import type { RemoteExecResult, RemoteRun } from '@muster/client';
-import {
-  CommandFailedError,
-  escapeControls,
-  formatTimeSpan,
-  messageOf,
-  MusterError,
-} from '@muster/core';
-import type { ExecRequest, UnitOption } from '@muster/core';
-import {
-  buildCacheDirectoryOf,
-  builderName,
-  builderUnitText,
-  maxBuilderLoadMs,
-} from '@muster/core/confinement';
-import type { ImageBuilder, ProjectLimits } from '@muster/core/confinement';
-import { xFilesSectionName } from '@muster/core/files';
+import { xFilesSectionName } from '@muster/core/files/bundle-section';
+import type { ExecRequest } from '@muster/core/interfaces/exec';
+import type { ProjectLimits } from '@muster/core/model/limits';
+import { buildCacheDirectoryOf, builderName, builderUnitText, maxBuilderLoadMs } from '@muster/core/projects/builder-unit';
+import type { ImageBuilder } from '@muster/core/projects/builder-unit';
+import { CommandFailedError } from '@muster/core/runtime/command-errors';
+import { messageOf, MusterError } from '@muster/core/runtime/errors';
+import { escapeControls } from '@muster/core/text/printable';
+import { formatTimeSpan } from '@muster/core/text/time-span';
+import type { UnitOption } from '@muster/core/unit-file/parser';
 import type {
   BuilderRequest,
   BuildLimitsBody,

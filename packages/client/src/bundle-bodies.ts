@@ -1,8 +1,13 @@
 import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
-import { InvalidInputError, getOrCreate } from '@muster/core';
-import { parseManifest, selectedFiles, bundleLimits } from '@muster/core/files';
-import type { Digest, BundleContentStream, Manifest, FileSelection } from '@muster/core/files';
+import { parseManifest, bundleLimits } from '@muster/core/files/manifest';
+import type { Manifest } from '@muster/core/files/manifest';
+import { selectedFiles } from '@muster/core/files/selection';
+import type { FileSelection } from '@muster/core/files/selection';
+import type { BundleContentStream } from '@muster/core/interfaces/bundle-store';
+import type { Digest } from '@muster/core/model/bundle';
+import { InvalidInputError } from '@muster/core/runtime/errors';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { collectBody } from './read-response.ts';
 
 /** A manifest is text, half of it hex digits, so gzip always makes a large one smaller. */

@@ -1,5 +1,5 @@
 import type { ConnectionOptions } from 'node:tls';
-import { errorCodeOf, messageOf } from '@muster/core';
+import { errorCodeOf, messageOf } from '@muster/core/runtime/errors';
 
 /**
  * The address of an API. `shown` is the address in messages. `base` is the path before `/v1`,

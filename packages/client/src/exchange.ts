@@ -1,6 +1,6 @@
 import http from 'node:http';
 import https from 'node:https';
-import { version } from '@muster/core';
+import { version } from '@muster/core/runtime/version';
 
 export interface HttpResponse {
   readonly status: number;

@@ -1,5 +1,5 @@
 import type { DetailedPeerCertificate } from 'node:tls';
-import { errorCodeOf, InvalidInputError, MusterError } from '@muster/core';
+import { errorCodeOf, InvalidInputError, MusterError } from '@muster/core/runtime/errors';
 import type { JoiningMachine, IssuedCertificates } from '@muster/protocol';
 import {
   apiPort,

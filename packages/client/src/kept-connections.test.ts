@@ -3,7 +3,8 @@ import { createServer } from 'node:http';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { gzipSync } from 'node:zlib';
-import { buildSelection, makeManifest } from '@muster/core/files';
+import { makeManifest } from '@muster/core/files/manifest';
+import { buildSelection } from '@muster/core/files/selection';
 import { createApiClient } from './client.ts';
 import type { ApiClient } from './client.ts';
 

@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http';
-import { tryOrNull } from '@muster/core';
+import { tryOrNull } from '@muster/core/runtime/errors';
 import type { ErrorBody } from '@muster/protocol';
 import { ApiError } from './api-error.ts';
 import { UnreachableError } from './endpoint.ts';

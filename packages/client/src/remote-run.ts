@@ -1,5 +1,7 @@
-import { parseRecord, parseProcessExit } from '@muster/core';
-import type { JsonFields, ExecHandle, ExecOutput, ExecRequest, ExecResult } from '@muster/core';
+import type { ExecHandle, ExecOutput, ExecRequest, ExecResult } from '@muster/core/interfaces/exec';
+import { parseProcessExit } from '@muster/core/model/exit-status';
+import { parseRecord } from '@muster/core/text/json-fields';
+import type { JsonFields } from '@muster/core/text/json-fields';
 import { ApiError } from './api-error.ts';
 import { maxExecMessageBytes } from './run-channel.ts';
 import type { ExecFrameChannel } from './run-channel.ts';

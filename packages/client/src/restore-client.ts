@@ -1,4 +1,4 @@
-import type { SignedRestoreNotice } from '@muster/core/recovery';
+import type { SignedRestoreNotice } from '@muster/core/recovery/notice';
 import type { AcceptRestoreRequest, KeptCopiesReleasedBody } from '@muster/protocol';
 import { longPoll } from './calls.ts';
 import type { Call } from './calls.ts';

@@ -1,4 +1,5 @@
-import { backoffMs, realTimer } from '@muster/core';
+import { backoffMs } from '@muster/core/runtime/backoff';
+import { realTimer } from '@muster/core/runtime/timeout';
 import { ApiError } from './api-error.ts';
 import { UnreachableError } from './endpoint.ts';
 import type { EventStreamItem, EventsQuery } from './read-events.ts';

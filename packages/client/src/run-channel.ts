@@ -1,5 +1,5 @@
 import type { Duplex } from 'node:stream';
-import { messageOf } from '@muster/core';
+import { messageOf } from '@muster/core/runtime/errors';
 
 /** The value of the HTTP header `Upgrade` for the connection of `musterctl run`. */
 export const execUpgradeHeader = 'muster-run';

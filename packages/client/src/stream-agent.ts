@@ -1,6 +1,6 @@
 import { Agent } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { Mutex } from '@muster/core';
+import { Mutex } from '@muster/core/runtime/concurrency';
 import type { Endpoint } from './endpoint.ts';
 
 /** The methods that node:http calls on a connection, which need not be a socket. */

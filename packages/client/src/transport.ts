@@ -1,6 +1,7 @@
 import { request as httpRequest } from 'node:http';
 import type { Agent, ClientRequest, IncomingMessage, RequestOptions } from 'node:http';
-import { isUnsupportedVersion, manualPage, previousRelease } from '@muster/core';
+import { isUnsupportedVersion, previousRelease } from '@muster/core/model/releases';
+import { manualPage } from '@muster/core/runtime/manual';
 import { ApiError } from './api-error.ts';
 import { parseEndpoints, unreachableError, UnreachableError } from './endpoint.ts';
 import type { ClientTls, Endpoint, ConnectionTarget } from './endpoint.ts';

@@ -1,4 +1,4 @@
-import { InvalidInputError } from '@muster/core';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 import type { Decrypter } from 'age-encryption';
 import type { ByteReader } from './byte-reader.ts';
 

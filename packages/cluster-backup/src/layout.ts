@@ -1,4 +1,5 @@
-import type { Digest, FileEntry, Manifest } from '@muster/core/files';
+import type { FileEntry, Manifest } from '@muster/core/files/manifest';
+import type { Digest } from '@muster/core/model/bundle';
 
 /**
  * The files in a backup's archive, in order. Each bundle has a manifest and contents, which are its

@@ -1,5 +1,5 @@
-import { storeFormat } from '@muster/core';
-import type { Digest } from '@muster/core/files';
+import type { Digest } from '@muster/core/model/bundle';
+import { storeFormat } from '@muster/core/model/releases';
 
 /** The content of `manifest.json`, the first file of a backup. */
 export interface BackupManifest {

@@ -1,8 +1,10 @@
 import { createHash } from 'node:crypto';
 import { pipeline, Readable } from 'node:stream';
 import { createGzip } from 'node:zlib';
-import { buildSelection } from '@muster/core/files';
-import type { Manifest, FileSelection, GzipLevel } from '@muster/core/files';
+import type { Manifest } from '@muster/core/files/manifest';
+import { buildSelection } from '@muster/core/files/selection';
+import type { FileSelection } from '@muster/core/files/selection';
+import type { GzipLevel } from '@muster/core/interfaces/bundle-store';
 import { inflate } from '@muster/files';
 import { Header } from 'tar/core/raw';
 import {

@@ -1,14 +1,14 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { mkdir, readFile, rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errorCodeOf, formatBytes } from '@muster/core';
-import { FilesNoSpaceError, parseManifest, selectedFiles } from '@muster/core/files';
-import type {
-  FileEntry,
-  BundleContentStream,
-  FileSelection,
-  BundleStore,
-} from '@muster/core/files';
+import { FilesNoSpaceError } from '@muster/core/files/errors';
+import { parseManifest } from '@muster/core/files/manifest';
+import type { FileEntry } from '@muster/core/files/manifest';
+import { selectedFiles } from '@muster/core/files/selection';
+import type { FileSelection } from '@muster/core/files/selection';
+import type { BundleContentStream, BundleStore } from '@muster/core/interfaces/bundle-store';
+import { errorCodeOf } from '@muster/core/runtime/errors';
+import { formatBytes } from '@muster/core/text/quantities';
 import { gzipFileStream } from '@muster/files';
 import { FileOffsetIndex } from './layout.ts';
 import { readBackup } from './read.ts';

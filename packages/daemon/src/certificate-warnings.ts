@@ -1,5 +1,5 @@
 import { formatListenAddress } from '@muster/api';
-import type { Log } from '@muster/core';
+import type { Log } from '@muster/core/runtime/log';
 import {
   advertisedApiUrl,
   checkCertificates,

@@ -1,5 +1,6 @@
 import { parseArgs } from 'node:util';
-import { closestWord, manualPage } from '@muster/core';
+import { manualPage } from '@muster/core/runtime/manual';
+import { closestWord } from '@muster/core/text/suggestions';
 import type { DaemonFlags } from '@muster/host';
 
 /** The parsed arguments. For `misuse`, the caller prints the message and exits with status 2. */

@@ -1,8 +1,9 @@
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
 import { Agent, AddressRecordWatcher } from '@muster/agent';
-import { linkSignals, snapshotOrNull } from '@muster/core';
-import type { Log } from '@muster/core';
+import { snapshotOrNull } from '@muster/core/interfaces/cluster-view';
+import type { Log } from '@muster/core/runtime/log';
+import { linkSignals } from '@muster/core/runtime/signals';
 import {
   openStorageProbe,
   openUnitDataHost,

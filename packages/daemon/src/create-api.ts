@@ -1,6 +1,6 @@
 import { hostname } from 'node:os';
 import type { AlertsComponent } from '@muster/alerts';
-import type { PlacementExplainer } from '@muster/core';
+import type { PlacementExplainer } from '@muster/core/interfaces/explainer';
 import { readBackupDetails, removeLocalCopy, removeProjectData } from '@muster/data/machine';
 import { openKeptUnitsFile, readSystemDetails } from '@muster/host';
 import type { ProxyController } from '@muster/ingress';

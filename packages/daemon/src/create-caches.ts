@@ -1,7 +1,7 @@
 import { statfs } from 'node:fs/promises';
-import { reserveOfDisk } from '@muster/core';
+import type { Digest } from '@muster/core/model/bundle';
+import { reserveOfDisk } from '@muster/core/options/capacity';
 import { projectQuotaUsage, withUsageOfPool } from '@muster/control/limits/quota';
-import type { Digest } from '@muster/core/files';
 import {
   assignedBundles,
   installedBundles,

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { MachineNoteKeeper } from '@muster/agent';
-import { readMachineNotes } from '@muster/core/recovery';
+import { readMachineNotes } from '@muster/core/recovery/machine-notes';
 import { recordFile } from '@muster/host';
 import type { MachineRecordUpdater } from '@muster/host';
 import { openCredentialFiles } from '@muster/provision';

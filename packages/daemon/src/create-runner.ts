@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { checkConfinedUnit, resolveUnitBundlePaths } from '@muster/agent';
-import { NotFoundError } from '@muster/core';
-import { builderProjectOf } from '@muster/core/confinement';
-import { bundlesNamedIn } from '@muster/core/files';
+import { bundlesNamedIn } from '@muster/core/files/bundle-lines';
+import { builderProjectOf } from '@muster/core/projects/builder-unit';
+import { NotFoundError } from '@muster/core/runtime/errors';
 import type { IsolationController } from '@muster/network';
 import { createConfinementCheck, openBundleMountHost } from '@muster/provision';
 import type { BundleService } from '@muster/provision';

@@ -1,5 +1,5 @@
 import type { OfflineStart } from '@muster/agent';
-import { snapshotOrNull } from '@muster/core';
+import { snapshotOrNull } from '@muster/core/interfaces/cluster-view';
 import type { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext, StatusLineSources } from './daemon-context.ts';
 import { StatusLine, formatStatusLine } from './service-manager/status-line.ts';

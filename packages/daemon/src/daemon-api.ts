@@ -5,7 +5,8 @@ import type { ControlContext } from '@muster/control/common/context';
 import { createPeers } from '@muster/control/common/peers';
 import type { Peers, TlsMaterial } from '@muster/control/common/peers';
 import { collectCopyTraffic } from '@muster/control/use/collect-traffic';
-import type { ClockAndLog, ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import { advertisedApiUrl, isDiskFullError, readApiTls } from '@muster/host';
 import type { Config } from '@muster/host';
 

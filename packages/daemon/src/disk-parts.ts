@@ -1,20 +1,15 @@
 import { realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { LocalDisk } from '@muster/control/common/context';
-import {
-  adviceAboutCopy,
-  allDataCopies,
-  directoryContains,
-  isPlainDataPath,
-  messageOf,
-  outermostPaths,
-  podmanVolumePath,
-  publicStatePath,
-  unitUsingPath,
-} from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
-import { bundlesNamedIn } from '@muster/core/files';
-import { isRestorePending } from '@muster/core/recovery';
+import { allDataCopies, unitUsingPath } from '@muster/core/data/copies';
+import { directoryContains, outermostPaths, publicStatePath } from '@muster/core/data/directories';
+import { bundlesNamedIn } from '@muster/core/files/bundle-lines';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { isPlainDataPath } from '@muster/core/options/disk-max';
+import { podmanVolumePath } from '@muster/core/quadlet/mounts';
+import { isRestorePending } from '@muster/core/recovery/restore';
+import { messageOf } from '@muster/core/runtime/errors';
+import { adviceAboutCopy } from '@muster/core/status/data-copy-problems';
 import { bundleStoreDirectory } from '@muster/provision';
 import type { MachineCaches } from '@muster/provision';
 import { diskUsageOf, locateUnitData, statsOrNull } from './disk-usage.ts';

@@ -1,6 +1,6 @@
 import { lstat, readFile, realpath } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { errorCodeOf } from '@muster/core';
+import { errorCodeOf } from '@muster/core/runtime/errors';
 import { runProgram } from '@muster/systemd';
 
 const timeoutMs = 300_000;

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { RoutedCluster } from '../../api/src/testing/routed-cluster.ts';
 import { countersOf } from '../../core/src/testing/counters.ts';
 import { healthOf, seenServer } from '../../core/src/testing/servers.ts';

@@ -1,6 +1,8 @@
 import { stat, statfs } from 'node:fs/promises';
 import type { LocalDisk } from '@muster/control/common/context';
-import { formatBytes, groupBy, withTimeout } from '@muster/core';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { withTimeout } from '@muster/core/runtime/timeout';
+import { formatBytes } from '@muster/core/text/quantities';
 import { bundleStoreDirectory } from '@muster/provision';
 import type { BundleService, MachineCaches } from '@muster/provision';
 import type { DaemonContext } from './daemon-context.ts';

@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import type { Agent } from '@muster/agent';
-import { linkSignals, untilAborted } from '@muster/core';
+import { linkSignals, untilAborted } from '@muster/core/runtime/signals';
 import { measureDiskImage } from '@muster/data/machine';
 import type { MachineRecordUpdater } from '@muster/host';
 import type { IsolationController, TunnelController } from '@muster/network';

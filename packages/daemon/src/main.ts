@@ -1,6 +1,7 @@
 import { mkdir, readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
-import { messageOf, MusterError, version } from '@muster/core';
+import { messageOf, MusterError } from '@muster/core/runtime/errors';
+import { version } from '@muster/core/runtime/version';
 import {
   acquireInstanceLock,
   ConfigError,

@@ -1,4 +1,4 @@
-import { StoreUntrustedError } from '@muster/core';
+import { StoreUntrustedError } from '@muster/core/runtime/errors';
 import { readEtcdTls } from '@muster/host';
 import { openEtcdAdmin, openRegistryOn } from '@muster/registry';
 import { LastStoreContactFile } from '@muster/servers';

@@ -1,5 +1,5 @@
-import { DuplicateMachineError } from '@muster/core';
-import type { Log } from '@muster/core';
+import { DuplicateMachineError } from '@muster/core/runtime/errors';
+import type { Log } from '@muster/core/runtime/log';
 import type { DaemonContext } from './daemon-context.ts';
 import type { OfflineStartComponent } from './create-offline-start.ts';
 

@@ -1,4 +1,5 @@
-import { ReconcileLoop, version } from '@muster/core';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
+import { version } from '@muster/core/runtime/version';
 import type { DaemonContext } from './daemon-context.ts';
 
 const everyMs = 5000;

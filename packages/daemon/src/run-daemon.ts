@@ -1,7 +1,7 @@
 import { createAlerts } from '@muster/alerts';
 import { removeOldBundles } from '@muster/control/projects/expire-revisions';
 import { runUnitCommand } from '@muster/control/runs/run-own-command';
-import type { ExecResult } from '@muster/core';
+import type { ExecResult } from '@muster/core/interfaces/exec';
 import { readCapacity, detectMachineInfo, readMachineFeatures } from '@muster/host';
 import type { DetectedMachineInfo } from '@muster/host';
 import { createProxyController } from '@muster/ingress';

@@ -1,5 +1,5 @@
 import type { OfflineStart } from '@muster/agent';
-import { untilAborted } from '@muster/core';
+import { untilAborted } from '@muster/core/runtime/signals';
 import { readMachineAddress, readCapacity } from '@muster/host';
 import type { Scheduler } from '@muster/scheduler';
 import { warnOfCertificates } from './certificate-warnings.ts';

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Agent, MachineNoteKeeper } from '@muster/agent';
 import { fetchServerTime } from '@muster/client';
-import { untilAborted } from '@muster/core';
+import { untilAborted } from '@muster/core/runtime/signals';
 import {
   lostAddressMessage,
   podmanVersionReaders,

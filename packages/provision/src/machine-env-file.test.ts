@@ -1,8 +1,8 @@
 import { mkdtemp, readFile, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { StoreUnavailableError } from '@muster/core';
-import type { AgentSnapshot } from '@muster/core';
+import type { AgentSnapshot } from '@muster/core/interfaces/agent-registry';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import { silentLog } from '../../registry/src/fake-registry.ts';
 import { facts } from '../../registry/src/testing/fixture.ts';
 import {

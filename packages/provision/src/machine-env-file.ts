@@ -1,6 +1,9 @@
 import { join } from 'node:path';
-import { Mutex, snapshotOrNull } from '@muster/core';
-import type { AgentRegistry, AgentSnapshot, Log, Machine, OperatorMetadata } from '@muster/core';
+import type { AgentRegistry, AgentSnapshot } from '@muster/core/interfaces/agent-registry';
+import { snapshotOrNull } from '@muster/core/interfaces/cluster-view';
+import type { Machine, OperatorMetadata } from '@muster/core/model/machine';
+import { Mutex } from '@muster/core/runtime/concurrency';
+import type { Log } from '@muster/core/runtime/log';
 import { readFileIfPresent, writeFileAtomically } from '@muster/host';
 import type { MachineSelfReport } from '@muster/registry';
 

@@ -1,8 +1,11 @@
 import { lstat, readdir, readFile, realpath, rmdir, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { fallbackOnErrorCodes, getOrCreate, Mutex, ReconcileLoop } from '@muster/core';
-import type { ClockAndLog } from '@muster/core';
-import type { BundleMountHost } from '@muster/core/files';
+import type { BundleMountHost } from '@muster/core/interfaces/bundle-store';
+import { Mutex } from '@muster/core/runtime/concurrency';
+import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import { recordFile } from '@muster/host';
 import type { StateFile } from '@muster/host';
 

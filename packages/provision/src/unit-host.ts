@@ -1,7 +1,9 @@
 import type { ConfinedHostClashCheck } from '@muster/agent';
-import { unitFactsOf, parseUnitFile } from '@muster/core';
-import { builderProjectOf, unitOwnedDirectories } from '@muster/core/confinement';
-import type { BundleMountHost } from '@muster/core/files';
+import { unitOwnedDirectories } from '@muster/core/confinement/sandbox';
+import type { BundleMountHost } from '@muster/core/interfaces/bundle-store';
+import { builderProjectOf } from '@muster/core/projects/builder-unit';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
+import { parseUnitFile } from '@muster/core/unit-file/parser';
 import { readMissingSandboxFeatures } from '@muster/host';
 import type { ComponentContext } from '@muster/host';
 import type { IsolationController } from '@muster/network';

@@ -1,13 +1,9 @@
-import { ConflictError, isRevoked, StoreUnavailableError } from '@muster/core';
-import type {
-  AccessRegistry,
-  Authorities,
-  Identity,
-  IdentityView,
-  JoinToken,
-  ParseResult,
-  Unsubscribe,
-} from '@muster/core';
+import type { AccessRegistry, IdentityView } from '@muster/core/interfaces/access';
+import { isRevoked } from '@muster/core/model/access';
+import type { Authorities, Identity, JoinToken } from '@muster/core/model/access';
+import type { Unsubscribe } from '@muster/core/runtime/clock';
+import { ConflictError, StoreUnavailableError } from '@muster/core/runtime/errors';
+import type { ParseResult } from '@muster/core/text/json-fields';
 import {
   encodeIdentity,
   parseCaRecord,

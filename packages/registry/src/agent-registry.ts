@@ -1,17 +1,15 @@
-import { hasLease, Listeners, StoreUnavailableError } from '@muster/core';
-import type {
-  AgentRegistry,
-  AgentSnapshot,
-  Assignment,
-  LeaseTerm,
-  OperatorMetadata,
-  Maintenance,
-  Revision,
-  StateReport,
-  Unsubscribe,
-} from '@muster/core';
-import { isRestorePending as isOnHold } from '@muster/core/recovery';
-import type { Restore } from '@muster/core/recovery';
+import type { AgentRegistry, AgentSnapshot, StateReport } from '@muster/core/interfaces/agent-registry';
+import type { Assignment } from '@muster/core/model/assignment';
+import { hasLease } from '@muster/core/model/lease-term';
+import type { LeaseTerm } from '@muster/core/model/lease-term';
+import type { OperatorMetadata } from '@muster/core/model/machine';
+import type { Maintenance } from '@muster/core/model/maintenance';
+import type { Revision } from '@muster/core/model/unit';
+import { isRestorePending as isOnHold } from '@muster/core/recovery/restore';
+import type { Restore } from '@muster/core/recovery/restore';
+import type { Unsubscribe } from '@muster/core/runtime/clock';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
+import { Listeners } from '@muster/core/runtime/listeners';
 import { parseAssignment, parseSettings } from './records/codec.ts';
 import { parseMaintenance } from './records/maintenance-codec.ts';
 import { parseRestore } from './records/restore-codec.ts';

@@ -1,4 +1,4 @@
-import { snapshotOrNull } from '@muster/core';
+import { snapshotOrNull } from '@muster/core/interfaces/cluster-view';
 import type { Registry } from './registry.ts';
 
 /** Returns false while etcd may have the records of a backup, as during the hold after a restore. */

@@ -1,14 +1,7 @@
-import type {
-  AssignmentDiskStore,
-  CachedAssignments,
-  Clock,
-  SavedMachineLease,
-  LeaseDiskStore,
-  Log,
-  EtcdIdentityRecord,
-  EtcdIdentityStore,
-} from '@muster/core';
-import type { KeptUnitFile, KeptUnitFileStore } from '@muster/core/recovery';
+import type { AssignmentDiskStore, CachedAssignments, SavedMachineLease, LeaseDiskStore, EtcdIdentityRecord, EtcdIdentityStore } from '@muster/core/interfaces/local-state';
+import type { KeptUnitFile, KeptUnitFileStore } from '@muster/core/recovery/kept';
+import type { Clock } from '@muster/core/runtime/clock';
+import type { Log } from '@muster/core/runtime/log';
 import type { MemoryStore } from './memory/memory-store.ts';
 import type { StoreMetricsObserver } from './store/observed-store.ts';
 import { realClock } from './store/real-clock.ts';

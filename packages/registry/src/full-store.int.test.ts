@@ -1,5 +1,5 @@
 // needs: etcd
-import { StoreFullError } from '@muster/core';
+import { StoreFullError } from '@muster/core/runtime/errors';
 import { EtcdStore } from './etcd/etcd-store.ts';
 import { MemoryIdentityStore, MemoryLeaseStore, silentLog } from './fake-registry.ts';
 import { realClock } from './store/real-clock.ts';

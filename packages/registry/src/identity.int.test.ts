@@ -1,6 +1,6 @@
 // needs: etcd
-import { DuplicateMachineError } from '@muster/core';
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
+import { DuplicateMachineError } from '@muster/core/runtime/errors';
 import { EtcdStore } from './etcd/etcd-store.ts';
 import { MemoryIdentityStore, MemoryLeaseStore, silentLog } from './fake-registry.ts';
 import { realClock } from './store/real-clock.ts';

@@ -1,6 +1,7 @@
-import type { ProjectRegistry, UnitWriteResult } from '@muster/core';
-import { allProjectLimits } from '@muster/core/confinement';
-import type { RouteClaimWrite } from '@muster/core/routes';
+import { allProjectLimits } from '@muster/core/confinement/project-limits';
+import type { ProjectRegistry } from '@muster/core/interfaces/projects';
+import type { UnitWriteResult } from '@muster/core/interfaces/unit-registry';
+import type { RouteClaimWrite } from '@muster/core/model/route';
 import { recordWrite } from './records/conditional-writes.ts';
 import type { ConditionalWrite } from './records/conditional-writes.ts';
 import { encodeAttempt, parseLimits } from './records/project-codec.ts';

@@ -1,21 +1,18 @@
 import { setMaxListeners } from 'node:events';
-import type {
-  AccessRegistry,
-  AgentRegistry,
-  ChangeTracker,
-  LeaderCampaign,
-  EtcdMemberProber,
-  Leader,
-  LeaseAgeReader,
-  Maintenance,
-  Revision,
-  StoreConnectivity,
-  UnitRegistry,
-  Unsubscribe,
-  ClockAndLog,
-} from '@muster/core';
-import type { BundleCopyRegistry } from '@muster/core/files';
-import type { ProxyRegistry } from '@muster/core/routes';
+import type { AccessRegistry } from '@muster/core/interfaces/access';
+import type { AgentRegistry } from '@muster/core/interfaces/agent-registry';
+import type { ChangeTracker } from '@muster/core/interfaces/cluster-view';
+import type { BundleCopyRegistry } from '@muster/core/interfaces/copy-registry';
+import type { EtcdMemberProber } from '@muster/core/interfaces/etcd-members';
+import type { LeaderCampaign, StoreConnectivity } from '@muster/core/interfaces/leadership';
+import type { LeaseAgeReader } from '@muster/core/interfaces/machine-leases';
+import type { ProxyRegistry } from '@muster/core/interfaces/proxy-registry';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import type { Leader } from '@muster/core/model/cluster';
+import type { Maintenance } from '@muster/core/model/maintenance';
+import type { Revision } from '@muster/core/model/unit';
+import type { Unsubscribe } from '@muster/core/runtime/clock';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import { EtcdAccessRegistry } from './access-registry.ts';
 import { EtcdAgentRegistry } from './agent-registry.ts';
 import { EtcdBundleCopyRegistry } from './features/copy-registry.ts';

@@ -1,6 +1,6 @@
 // needs: etcd etcdctl
-import type { EtcdIdentityRecord } from '@muster/core';
-import { StoreUntrustedError } from '@muster/core';
+import type { EtcdIdentityRecord } from '@muster/core/interfaces/local-state';
+import { StoreUntrustedError } from '@muster/core/runtime/errors';
 import { EtcdStore } from './etcd/etcd-store.ts';
 import { MemoryIdentityStore, silentLog } from './fake-registry.ts';
 import { realClock } from './store/real-clock.ts';

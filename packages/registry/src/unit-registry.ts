@@ -1,28 +1,18 @@
-import type {
-  RemovalAuditEntry,
-  RollingUpdate,
-  ChangeWrite,
-  ClusterView,
-  DisplayView,
-  RecordHistory,
-  StickyPinWrite,
-  MachineLossWrite,
-  Machine,
-  OperatorMetadata,
-  Maintenance,
-  ParseResult,
-  ProjectRegistry,
-  RequestedMove,
-  Unit,
-  StoredUnitDetail,
-  UnitRegistry,
-  UnitWrite,
-  UnitWriteResult,
-  PackageUpdates,
-  UpdateGroup,
-} from '@muster/core';
-import { StoreUnavailableError, templateOf } from '@muster/core';
-import type { RouteClaimWrite, RouteHost } from '@muster/core/routes';
+import type { ClusterView, DisplayView } from '@muster/core/interfaces/cluster-view';
+import type { RemovalAuditEntry, RecordHistory } from '@muster/core/interfaces/history';
+import type { ProjectRegistry } from '@muster/core/interfaces/projects';
+import type { StickyPinWrite, MachineLossWrite, StoredUnitDetail, UnitRegistry, UnitWrite, UnitWriteResult } from '@muster/core/interfaces/unit-registry';
+import type { Machine, OperatorMetadata } from '@muster/core/model/machine';
+import type { Maintenance } from '@muster/core/model/maintenance';
+import type { RequestedMove } from '@muster/core/model/move';
+import type { PackageUpdates } from '@muster/core/model/package-updates';
+import type { RollingUpdate, ChangeWrite } from '@muster/core/model/rolling-update';
+import type { RouteClaimWrite, RouteHost } from '@muster/core/model/route';
+import type { Unit } from '@muster/core/model/unit';
+import type { UpdateGroup } from '@muster/core/model/update';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
+import type { ParseResult } from '@muster/core/text/json-fields';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import { writeWithDomainClaim } from './records/claim-writes.ts';
 import { encodeRollingUpdate, parseRollingUpdate } from './records/rolling-update-codec.ts';
 import {

@@ -1,4 +1,4 @@
-import type { Maintenance } from '@muster/core';
+import type { Maintenance } from '@muster/core/model/maintenance';
 import { MovingCluster } from './testing/moving-cluster.ts';
 import { PlannedCluster, textOf } from './testing/planned-cluster.ts';
 

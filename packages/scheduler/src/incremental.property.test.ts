@@ -1,5 +1,6 @@
-import { defaultAvailability, hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
-import type { Assignment } from '@muster/core';
+import type { Assignment } from '@muster/core/model/assignment';
+import { defaultAvailability } from '@muster/core/options/availability';
+import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import * as fc from 'fast-check';
 import { findUnitConflict } from './constraints/conflicts.ts';
 import { machineMismatch } from './constraints/machine.ts';

@@ -1,5 +1,5 @@
-import { globMatches } from '@muster/core';
-import type { Unit } from '@muster/core';
+import type { Unit } from '@muster/core/model/unit';
+import { globMatches } from '@muster/core/text/glob';
 import * as fc from 'fast-check';
 import { isAccepted, PlannedCluster } from './testing/planned-cluster.ts';
 

@@ -1,5 +1,5 @@
 // suite: lab
-import { globMatches } from '@muster/core';
+import { globMatches } from '@muster/core/text/glob';
 import * as fc from 'fast-check';
 import { buildModel } from './planner/incremental-model.ts';
 import type { Model } from './model/model.ts';

@@ -1,9 +1,10 @@
 import { join } from 'node:path';
 import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
-import { ReconcileLoop } from '@muster/core';
-import type { Log, UnitRegistry } from '@muster/core';
-import type { BundleProvider, ServedBundles } from '@muster/core/files';
+import type { BundleProvider, ServedBundles } from '@muster/core/interfaces/bundle-store';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import type { Log } from '@muster/core/runtime/log';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import { serviceUrl, StateFile } from '@muster/host';
 import type { ComponentContext, Config } from '@muster/host';
 import type { EtcdAdmin, Registry } from '@muster/registry';

@@ -1,8 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ClusterAuthServices } from '@muster/control/common/cluster-access';
 import type { ControlContext } from '@muster/control/common/context';
-import { ReconcileLoop, untilAborted } from '@muster/core';
-import type { ClockAndLog } from '@muster/core';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
+import { untilAborted } from '@muster/core/runtime/signals';
 import { currentListenAddress, serviceUrl, writeMembership } from '@muster/host';
 import type { ComponentContext, Membership } from '@muster/host';
 import { createAutomaticBackups, createFullBackups } from './create-backups.ts';

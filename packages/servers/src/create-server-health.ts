@@ -1,4 +1,4 @@
-import { ReconcileLoop } from '@muster/core';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import { isOwnAddress, readApiTls, serviceUrl, systemctl, tlsPaths } from '@muster/host';
 import type { ComponentContext } from '@muster/host';
 import { hostOfEndpoint } from '@muster/registry';

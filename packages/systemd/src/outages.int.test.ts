@@ -1,7 +1,7 @@
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { spawnSync } from 'node:child_process';
-import type { Systemd } from '@muster/core';
+import type { Systemd } from '@muster/core/interfaces/systemd';
 import { openSystemd } from './manager/manager.ts';
 import { observe } from './contract/observe.ts';
 import { service, sleeper } from './contract/systemd.contract.ts';

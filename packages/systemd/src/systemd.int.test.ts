@@ -2,7 +2,7 @@
 // suite: quick
 import { appendFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Systemd } from '@muster/core';
+import type { Systemd } from '@muster/core/interfaces/systemd';
 import { describeInstallContract } from './contract/install.contract.ts';
 import { describeJobContract } from './contract/job.contract.ts';
 import { describeLeaseContract } from './contract/lease.contract.ts';

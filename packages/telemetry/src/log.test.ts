@@ -1,4 +1,4 @@
-import { StoreUnavailableError, UnitFileSyntaxError } from '@muster/core';
+import { StoreUnavailableError, UnitFileSyntaxError } from '@muster/core/runtime/errors';
 import { createLog } from './log.ts';
 
 function collect(level: 'debug' | 'info' | 'warn' | 'error') {

@@ -1,7 +1,7 @@
 import { pino, stdSerializers, stdTimeFunctions } from 'pino';
 import type { DestinationStream } from 'pino';
-import { MusterError } from '@muster/core';
-import type { Log } from '@muster/core';
+import { MusterError } from '@muster/core/runtime/errors';
+import type { Log } from '@muster/core/runtime/log';
 import type { Config } from '@muster/host';
 
 /** pino's number for the level `debug`. */

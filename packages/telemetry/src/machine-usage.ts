@@ -1,5 +1,6 @@
 import { readFileSync, statfsSync } from 'node:fs';
-import { groupBy, tryOrNull } from '@muster/core';
+import { tryOrNull } from '@muster/core/runtime/errors';
+import { groupBy } from '@muster/core/runtime/group-by';
 
 export interface DiskUsage {
   readonly path: string;

@@ -1,4 +1,4 @@
-import type { CallMetricsObserver } from '@muster/core';
+import type { CallMetricsObserver } from '@muster/core/runtime/call-observer';
 import { Counter, Gauge, Histogram } from 'prom-client';
 import type { Registry } from 'prom-client';
 

@@ -1,5 +1,5 @@
 import { Registry } from 'prom-client';
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
 import { createMetrics } from './metrics.ts';
 
 interface MetricDescription {

@@ -1,8 +1,10 @@
 import { Registry } from 'prom-client';
 import type { Agent, AgentObserver } from '@muster/agent';
-import type { Clock, JobEnd } from '@muster/core';
-import { clusterProblemCodes, version } from '@muster/core';
-import type { LocalTraffic } from '@muster/core/routes';
+import type { JobEnd } from '@muster/core/interfaces/systemd';
+import type { LocalTraffic } from '@muster/core/model/traffic';
+import type { Clock } from '@muster/core/runtime/clock';
+import { version } from '@muster/core/runtime/version';
+import { clusterProblemCodes } from '@muster/core/status/problems';
 import type { Registry as MusterRegistry, StoreMetricsObserver } from '@muster/registry';
 import type { SchedulerGauges, SchedulerObserver } from '@muster/scheduler';
 import type { BusObserver } from '@muster/systemd';

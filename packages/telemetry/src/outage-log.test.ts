@@ -1,5 +1,5 @@
-import { StoreUnavailableError } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { createLog } from './log.ts';
 import { OutageLog } from './outage-log.ts';
 

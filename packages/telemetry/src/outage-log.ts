@@ -1,4 +1,5 @@
-import type { Clock, Log } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
+import type { Log } from '@muster/core/runtime/log';
 
 /** The `code` of the errors that an outage causes. */
 type OutageCode = 'store-unavailable' | 'systemd-unavailable';

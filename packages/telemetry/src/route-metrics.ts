@@ -1,6 +1,8 @@
-import type { Clock, ClusterSnapshot } from '@muster/core';
-import { routesStatus } from '@muster/core/routes';
-import type { RouteStatus, TrafficCounts } from '@muster/core/routes';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { TrafficCounts } from '@muster/core/model/traffic';
+import type { Clock } from '@muster/core/runtime/clock';
+import { routesStatus } from '@muster/core/status/route-status';
+import type { RouteStatus } from '@muster/core/status/route-status';
 import type { MetricFactory } from './metric-factory.ts';
 
 /** @param latest - returns the leader's snapshot, or undefined on a machine that does not lead */

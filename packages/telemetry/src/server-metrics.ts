@@ -1,9 +1,6 @@
-import {
-  quorumStatusOf,
-  isMemberDownOrCutOff,
-  tolerableVoterFailures,
-} from '@muster/core/recovery';
-import type { ServerHealth, ServerSurvey, QuorumStatus } from '@muster/core/recovery';
+import type { ServerHealth } from '@muster/core/recovery/server-health';
+import { quorumStatusOf, isMemberDownOrCutOff, tolerableVoterFailures } from '@muster/core/recovery/servers';
+import type { ServerSurvey, QuorumStatus } from '@muster/core/recovery/servers';
 import type { GaugeTable, MetricFactory } from './metric-factory.ts';
 
 /** This server's health, and its view of all servers. Both are null without a managed etcd. */

@@ -1,4 +1,4 @@
-import type { UsageSample } from '@muster/core';
+import type { UsageSample } from '@muster/core/model/usage';
 import { countersOf } from '../../core/src/testing/counters.ts';
 import { VirtualClock } from '../../core/src/testing/virtual-clock.ts';
 import { createMetrics } from './metrics.ts';

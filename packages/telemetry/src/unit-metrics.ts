@@ -1,4 +1,4 @@
-import type { UsageSample } from '@muster/core';
+import type { UsageSample } from '@muster/core/model/usage';
 import type { MetricFactory } from './metric-factory.ts';
 import type { ProjectLookup } from './unit-projects.ts';
 

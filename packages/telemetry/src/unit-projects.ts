@@ -1,5 +1,6 @@
-import { withTimeout } from '@muster/core';
-import type { Clock, Unit } from '@muster/core';
+import type { Unit } from '@muster/core/model/unit';
+import type { Clock } from '@muster/core/runtime/clock';
+import { withTimeout } from '@muster/core/runtime/timeout';
 
 /** The cache's lifetime. A project can adopt a unit without any event on the unit's machine. */
 const freshForMs = 600_000;

@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { surgeNameOf } from '@muster/core';
+import { surgeNameOf } from '@muster/core/unit-file/surge-name';
 import { UsageSampler } from './usage-sampler.ts';
 import { UsageStore } from './usage-store.ts';
 

@@ -1,5 +1,5 @@
-import { withoutSurgePrefix } from '@muster/core';
-import type { ClockAndLog } from '@muster/core';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { withoutSurgePrefix } from '@muster/core/unit-file/surge-name';
 import { readCpuAndMemory } from '@muster/systemd';
 import type { ManagerKind } from '@muster/systemd';
 import { readDiskUsage, readMachineCounters } from './machine-usage.ts';

@@ -1,5 +1,6 @@
-import { getOrCreate, usageHistoryShape } from '@muster/core';
-import type { UsageHistory, UsageHistorySource, UsageSeries } from '@muster/core';
+import { usageHistoryShape } from '@muster/core/model/usage-history';
+import type { UsageHistory, UsageHistorySource, UsageSeries } from '@muster/core/model/usage-history';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { DiskUsage } from './machine-usage.ts';
 
 const { intervalMs, length } = usageHistoryShape;

@@ -1,5 +1,7 @@
-import { isMachineRole } from '@muster/core';
-import type { AccessRegistry, Authorities, CaKeyPair, Identity, Origin } from '@muster/core';
+import type { AccessRegistry } from '@muster/core/interfaces/access';
+import { isMachineRole } from '@muster/core/model/access';
+import type { Authorities, CaKeyPair, Identity } from '@muster/core/model/access';
+import type { Origin } from '@muster/core/model/unit';
 import type { JoiningMachine, IssuedCertificates } from '@muster/protocol';
 import { createKey, publicKeyOf, sha256 } from './keys.ts';
 import {

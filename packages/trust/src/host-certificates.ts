@@ -1,4 +1,4 @@
-import type { CaKeyPair } from '@muster/core';
+import type { CaKeyPair } from '@muster/core/model/access';
 import { createSerialNumber, nodeCrypto } from './keys.ts';
 import { ecdsaP256, importKeys, loadX509 } from './x509-library.ts';
 import { createAuthority } from './x509.ts';

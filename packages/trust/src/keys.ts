@@ -1,5 +1,5 @@
 import type * as Crypto from 'node:crypto';
-import { makeCertificateSerial } from '@muster/core';
+import { makeCertificateSerial } from '@muster/core/model/access';
 
 /** Loads `node:crypto` on demand, because it would slow down the start of every command. */
 export function nodeCrypto(): typeof Crypto {

@@ -1,5 +1,6 @@
-import { generationFromSerial, InvalidInputError } from '@muster/core';
-import type { CaKeyPair } from '@muster/core';
+import { generationFromSerial } from '@muster/core/model/access';
+import type { CaKeyPair } from '@muster/core/model/access';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 import { createKey, createSerialNumber, nodeCrypto } from './keys.ts';
 import { ecdsaP256, importKeys, loadX509 } from './x509-library.ts';
 

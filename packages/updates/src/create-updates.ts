@@ -1,7 +1,8 @@
 import { existsSync } from 'node:fs';
 import { release } from 'node:os';
-import { hasLease, untilAborted } from '@muster/core';
-import type { Log } from '@muster/core';
+import { hasLease } from '@muster/core/model/lease-term';
+import type { Log } from '@muster/core/runtime/log';
+import { untilAborted } from '@muster/core/runtime/signals';
 import { etcdClientConfigOf, readMembership } from '@muster/host';
 import type { ComponentContext } from '@muster/host';
 import type { Registry } from '@muster/registry';

@@ -1,4 +1,5 @@
-import type { ClockAndLog, MachineOsStatus } from '@muster/core';
+import type { MachineOsStatus } from '@muster/core/model/update';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import type { Environment } from '@muster/host';
 import { runProgram } from '@muster/systemd';
 import script from './host-checks.sh' with { type: 'text' };

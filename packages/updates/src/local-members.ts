@@ -1,7 +1,7 @@
 import { lookup } from 'node:dns/promises';
 import { hostname, networkInterfaces } from 'node:os';
-import { fallbackOnErrorCodes } from '@muster/core';
-import type { Machine } from '@muster/core';
+import type { Machine } from '@muster/core/model/machine';
+import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
 import type { MemberLocation } from '@muster/registry';
 
 /**

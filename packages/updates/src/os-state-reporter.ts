@@ -1,7 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import { join } from 'node:path';
-import type { Log, MachineOsStatus, OutdatedReport, PackageReport, Revision } from '@muster/core';
-import { Listeners, rebootNeedValues, isJsonObject } from '@muster/core';
+import type { PackageReport } from '@muster/core/model/package-updates';
+import type { Revision } from '@muster/core/model/unit';
+import { rebootNeedValues } from '@muster/core/model/update';
+import type { MachineOsStatus, OutdatedReport } from '@muster/core/model/update';
+import { Listeners } from '@muster/core/runtime/listeners';
+import type { Log } from '@muster/core/runtime/log';
+import { isJsonObject } from '@muster/core/text/json-fields';
 import { readFileIfPresent, StateFile } from '@muster/host';
 import type { OsStatusPublisher } from '@muster/registry';
 import type { HostFindings } from './host-checks.ts';

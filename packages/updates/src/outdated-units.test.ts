@@ -1,5 +1,5 @@
-import type { OutdatedReport } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import type { OutdatedReport } from '@muster/core/model/update';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { watchOutdatedUnits } from './outdated-units.ts';
 
 const ignore = (): void => undefined;

@@ -1,6 +1,8 @@
 import { existsSync, statSync } from 'node:fs';
-import { templateOrName } from '@muster/core';
-import type { OutdatedReport, Systemd, ClockAndLog } from '@muster/core';
+import type { Systemd } from '@muster/core/interfaces/systemd';
+import type { OutdatedReport } from '@muster/core/model/update';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import { findReplacedFile, systemUnitCgroups } from '@muster/systemd';
 import type { ReplacedFile } from '@muster/systemd';
 import type { OsStateReporter } from './os-state-reporter.ts';

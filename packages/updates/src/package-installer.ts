@@ -1,11 +1,10 @@
-import { ReconcileLoop, StoreUnavailableError, unfinishedUndos } from '@muster/core';
-import type {
-  ClockAndLog,
-  Maintenance,
-  PackageReport,
-  PackageUpdates,
-  WatchedRecords,
-} from '@muster/core';
+import type { WatchedRecords } from '@muster/core/interfaces/discovery';
+import type { Maintenance } from '@muster/core/model/maintenance';
+import type { PackageReport, PackageUpdates } from '@muster/core/model/package-updates';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
+import { unfinishedUndos } from '@muster/core/updates/package-undo';
 import type { PackageManager } from './apt/apt.ts';
 import type { OsStateReporter } from './os-state-reporter.ts';
 import type { Rollback } from './rollback.ts';

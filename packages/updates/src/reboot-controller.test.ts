@@ -1,6 +1,7 @@
-import { SystemdRefusedError, SystemdUnavailableError } from '@muster/core';
-import type { MachineOsStatus, RebootTask } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import type { RebootTask } from '@muster/core/model/maintenance';
+import type { MachineOsStatus } from '@muster/core/model/update';
+import { SystemdRefusedError, SystemdUnavailableError } from '@muster/core/runtime/errors';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { MemoryLeaseStore, MemoryStore, openFakeRegistry } from '@muster/registry';
 import type { LogindInhibitor } from '@muster/systemd';
 import type { PerBootOsState } from './os-state-reporter.ts';

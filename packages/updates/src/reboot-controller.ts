@@ -1,5 +1,8 @@
-import { ReconcileLoop, StoreUnavailableError } from '@muster/core';
-import type { AgentRegistry, Maintenance, Systemd } from '@muster/core';
+import type { AgentRegistry } from '@muster/core/interfaces/agent-registry';
+import type { Systemd } from '@muster/core/interfaces/systemd';
+import type { Maintenance } from '@muster/core/model/maintenance';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import type { OsRebootServices } from '@muster/systemd';
 import { Rebooter, rebootPermissionOf } from './rebooter.ts';
 import { watchRebootNeed } from './reboot-need.ts';

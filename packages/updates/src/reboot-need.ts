@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
-import { unknownNextOsVersion } from '@muster/core';
-import type { Clock, MachineOsStatus } from '@muster/core';
+import { unknownNextOsVersion } from '@muster/core/model/update';
+import type { MachineOsStatus } from '@muster/core/model/update';
+import type { Clock } from '@muster/core/runtime/clock';
 import type { OsRebootServices } from '@muster/systemd';
 import { toShortLine } from './short-line.ts';
 import type { ShellCommandResult } from './shell-command.ts';

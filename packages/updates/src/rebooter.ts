@@ -1,13 +1,9 @@
 import type { Agent } from '@muster/agent';
-import { SystemdRefusedError } from '@muster/core';
-import type {
-  AgentRegistry,
-  AgentSnapshot,
-  ClockAndLog,
-  Maintenance,
-  RebootTask,
-  Revision,
-} from '@muster/core';
+import type { AgentRegistry, AgentSnapshot } from '@muster/core/interfaces/agent-registry';
+import type { Maintenance, RebootTask } from '@muster/core/model/maintenance';
+import type { Revision } from '@muster/core/model/unit';
+import { SystemdRefusedError } from '@muster/core/runtime/errors';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import type { OsRebootServices, LogindInhibitor } from '@muster/systemd';
 import { toShortLine } from './short-line.ts';
 import type { ShellCommandResult } from './shell-command.ts';

@@ -1,5 +1,6 @@
-import { undoOf } from '@muster/core';
-import type { ClockAndLog, PackageReport, PackageUpdates, UndoReport } from '@muster/core';
+import type { PackageReport, PackageUpdates, UndoReport } from '@muster/core/model/package-updates';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { undoOf } from '@muster/core/updates/package-undo';
 import { describeNetworkWarning, describeUndoRefusal, withUndoStatus } from './undo-report.ts';
 import type { UndoStatus, UpdateUndo } from './undo/update-undo.ts';
 

@@ -1,5 +1,6 @@
 import { Socket } from 'node:net';
-import { formatTimeSpan, succeeds } from '@muster/core';
+import { succeeds } from '@muster/core/runtime/errors';
+import { formatTimeSpan } from '@muster/core/text/time-span';
 import type { Environment } from '@muster/host';
 import { startProgram } from '@muster/systemd';
 import { toShortLine } from './short-line.ts';

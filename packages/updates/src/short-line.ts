@@ -1,4 +1,4 @@
-import { messageOf } from '@muster/core';
+import { messageOf } from '@muster/core/runtime/errors';
 
 /** Turns an error or a program's output into one printable line of at most `maxLength` characters. */
 export function toShortLine(words: unknown, maxLength = 200): string {

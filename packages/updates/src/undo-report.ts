@@ -1,4 +1,4 @@
-import type { PackageReport, UndoReport } from '@muster/core';
+import type { PackageReport, UndoReport } from '@muster/core/model/package-updates';
 import { toShortLine } from './short-line.ts';
 import type { NetworkWarning, UndoRefusal, UndoStatus } from './undo/update-undo.ts';
 

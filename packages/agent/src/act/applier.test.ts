@@ -1,5 +1,5 @@
-import type { UnitCheckpoint } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import type { UnitCheckpoint } from '@muster/core/interfaces/local-state';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { FakeSystemd, MemoryCheckpointStore } from '@muster/systemd';
 import type { UnitTask } from '../decide/unit-task.ts';
 import { Applier } from './applier.ts';

@@ -1,10 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
-import { unitFactsOf, StoreUnavailableError, isAutoRestartSubState } from '@muster/core';
-import type { ClockAndLog, LoadedUnit, Prober, ProbeResult, Systemd } from '@muster/core';
-import { formatPortSpan } from '@muster/core/confinement';
-import type { PortSpan } from '@muster/core/confinement';
-import { autoPort, autoPortRange } from '@muster/core/routes';
-import type { NumberMapStore } from '@muster/core/routes';
+import { formatPortSpan } from '@muster/core/confinement/sandbox';
+import type { Prober, ProbeResult } from '@muster/core/interfaces/prober';
+import type { LoadedUnit, Systemd } from '@muster/core/interfaces/systemd';
+import type { NumberMapStore } from '@muster/core/interfaces/unit-ports';
+import type { PortSpan } from '@muster/core/model/limits';
+import { autoPort, autoPortRange } from '@muster/core/model/route';
+import { isAutoRestartSubState } from '@muster/core/model/unit-state';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 import {
   chooseAutoPort,
   chooseProjectPort,

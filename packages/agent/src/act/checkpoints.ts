@@ -1,12 +1,8 @@
-import { messageOf } from '@muster/core';
-import type {
-  AgentSnapshot,
-  CheckpointStore,
-  Log,
-  Revision,
-  InvocationNote,
-  UnitCheckpoint,
-} from '@muster/core';
+import type { AgentSnapshot } from '@muster/core/interfaces/agent-registry';
+import type { CheckpointStore, InvocationNote, UnitCheckpoint } from '@muster/core/interfaces/local-state';
+import type { Revision } from '@muster/core/model/unit';
+import { messageOf } from '@muster/core/runtime/errors';
+import type { Log } from '@muster/core/runtime/log';
 import type { JobType } from '../decide/unit-task.ts';
 
 const noNote: InvocationNote = {};

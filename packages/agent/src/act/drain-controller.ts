@@ -1,5 +1,5 @@
-import { isActive } from '@muster/core';
-import type { AgentRegistry } from '@muster/core';
+import type { AgentRegistry } from '@muster/core/interfaces/agent-registry';
+import { isActive } from '@muster/core/status/activity';
 import {
   dnsClientsGoneAt,
   planClientDrains,

@@ -1,7 +1,10 @@
-import { expandSpecifiers, unitFactsOf, reachablePorts, getOrCreate } from '@muster/core';
-import type { Log } from '@muster/core';
-import { autoPort, isRouteOnly } from '@muster/core/routes';
-import type { Route } from '@muster/core/routes';
+import { autoPort, isRouteOnly } from '@muster/core/model/route';
+import type { Route } from '@muster/core/model/route';
+import { reachablePorts } from '@muster/core/options/network-name';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import type { Log } from '@muster/core/runtime/log';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
+import { expandSpecifiers } from '@muster/core/unit-file/unit-name';
 import type { ClientDrainSettings, StopDependency } from '../decide/drain.ts';
 import { readRestartOptions } from '../decide/unit-options.ts';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';

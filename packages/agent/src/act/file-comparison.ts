@@ -1,5 +1,6 @@
-import { tryParseUnitFile, runtimeOptionsHash } from '@muster/core';
-import type { Log } from '@muster/core';
+import type { Log } from '@muster/core/runtime/log';
+import { runtimeOptionsHash } from '@muster/core/unit-file/compare';
+import { tryParseUnitFile } from '@muster/core/unit-file/parser';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 
 /**

@@ -1,5 +1,5 @@
-import type { JobEnd } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import type { JobEnd } from '@muster/core/interfaces/systemd';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { FakeSystemd } from '@muster/systemd';
 import { Applier } from './applier.ts';
 import { JobTracker } from './job-tracker.ts';

@@ -1,5 +1,5 @@
-import { skippedStartResult } from '@muster/core';
-import type { JobEnd, LoadedUnit } from '@muster/core';
+import { skippedStartResult } from '@muster/core/interfaces/systemd';
+import type { JobEnd, LoadedUnit } from '@muster/core/interfaces/systemd';
 import type { JobType } from '../decide/unit-task.ts';
 import type { Applier, ApplierOptions, MutableAgentState, AwaitedJob } from './applier.ts';
 import type { CheckpointCache } from './checkpoints.ts';

@@ -1,4 +1,5 @@
-import type { AgentSnapshot, Assignment } from '@muster/core';
+import type { AgentSnapshot } from '@muster/core/interfaces/agent-registry';
+import type { Assignment } from '@muster/core/model/assignment';
 import { addedAssignments } from './new-unit-fast-path.ts';
 
 const assignment = (unit: string): Assignment => ({

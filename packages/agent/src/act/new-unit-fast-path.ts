@@ -1,5 +1,7 @@
-import type { AgentRegistry, AgentSnapshot, Assignment, JobEnd, Systemd } from '@muster/core';
-import { unitFactsOf } from '@muster/core';
+import type { AgentRegistry, AgentSnapshot } from '@muster/core/interfaces/agent-registry';
+import type { JobEnd, Systemd } from '@muster/core/interfaces/systemd';
+import type { Assignment } from '@muster/core/model/assignment';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 import { fixedPortsInAutoRange } from '../decide/choose-port.ts';
 import { planUnitTask } from '../decide/plan.ts';
 import { readRestartOptions } from '../decide/unit-options.ts';

@@ -1,4 +1,6 @@
-import type { ReconcilePassMetrics, Probe, ProbeResult } from '@muster/core';
+import type { ProbeResult } from '@muster/core/interfaces/prober';
+import type { Probe } from '@muster/core/model/check-state';
+import type { ReconcilePassMetrics } from '@muster/core/runtime/call-observer';
 import type { JobType } from '../decide/unit-task.ts';
 
 /** Counts what the agent does, for metrics. Must not throw. */

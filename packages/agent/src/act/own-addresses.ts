@@ -1,7 +1,14 @@
-import { fallbackOnError, groupBy, MusterError, snapshotOrNull, unitDnsNames } from '@muster/core';
-import type { Address, Clock, Revision, Unsubscribe, WatchedRecords } from '@muster/core';
-import { backendsByRoute, routeKey, activeBackends } from '@muster/core/routes';
-import type { Route, RouteBackend } from '@muster/core/routes';
+import { snapshotOrNull } from '@muster/core/interfaces/cluster-view';
+import type { WatchedRecords } from '@muster/core/interfaces/discovery';
+import type { Address } from '@muster/core/model/address';
+import type { Route } from '@muster/core/model/route';
+import type { Revision } from '@muster/core/model/unit';
+import { unitDnsNames } from '@muster/core/options/network-name';
+import { backendsByRoute, routeKey, activeBackends } from '@muster/core/routes/backends';
+import type { RouteBackend } from '@muster/core/routes/backends';
+import type { Clock, Unsubscribe } from '@muster/core/runtime/clock';
+import { fallbackOnError, MusterError } from '@muster/core/runtime/errors';
+import { groupBy } from '@muster/core/runtime/group-by';
 import { unknownDnsVisibility } from '../decide/drain.ts';
 import type { DnsVisibility } from '../decide/drain.ts';
 

@@ -1,11 +1,8 @@
-import type {
-  AgentSnapshot,
-  Assignment,
-  JobRunMark,
-  LoadedUnit,
-  Revision,
-  Systemd,
-} from '@muster/core';
+import type { AgentSnapshot } from '@muster/core/interfaces/agent-registry';
+import type { LoadedUnit, Systemd } from '@muster/core/interfaces/systemd';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { JobRunMark } from '@muster/core/model/job-run';
+import type { Revision } from '@muster/core/model/unit';
 import { markKeptOrAdopted } from '../decide/kept.ts';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 import type { CheckpointCache } from './checkpoints.ts';

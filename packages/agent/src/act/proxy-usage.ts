@@ -1,5 +1,6 @@
-import type { ClockAndLog } from '@muster/core';
-import type { ProxyRegistry, Route } from '@muster/core/routes';
+import type { ProxyRegistry } from '@muster/core/interfaces/proxy-registry';
+import type { Route } from '@muster/core/model/route';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import type { ProxyUsage } from '../decide/drain.ts';
 import type { AddressRecordWatcher } from './own-addresses.ts';
 

@@ -1,4 +1,6 @@
-import type { Assignment, LoadedUnit, UnitCheckpoint } from '@muster/core';
+import type { UnitCheckpoint } from '@muster/core/interfaces/local-state';
+import type { LoadedUnit } from '@muster/core/interfaces/systemd';
+import type { Assignment } from '@muster/core/model/assignment';
 import { refreshUnitsBeforeStart } from './pass-inputs.ts';
 
 const unit = 'a.service';

@@ -1,4 +1,5 @@
-import type { Assignment, UnitCheckpoint } from '@muster/core';
+import type { UnitCheckpoint } from '@muster/core/interfaces/local-state';
+import type { Assignment } from '@muster/core/model/assignment';
 import * as fc from 'fast-check';
 import { planUnitTask } from '../decide/plan.ts';
 import { indexUnitsByName, UnitInputCollector } from './pass-inputs.ts';

@@ -1,4 +1,5 @@
-import type { InvocationNote, InvocationTimes } from '@muster/core';
+import type { InvocationNote } from '@muster/core/interfaces/local-state';
+import type { InvocationTimes } from '@muster/core/interfaces/systemd';
 import { detectCrashes } from './crashes.ts';
 import type { ServiceObservation } from './crashes.ts';
 

@@ -1,11 +1,7 @@
-import { processActivityOf, isActive } from '@muster/core';
-import type {
-  Crash,
-  LoadedUnit,
-  InvocationNote,
-  InvocationTimes,
-  InvocationResult,
-} from '@muster/core';
+import type { InvocationNote } from '@muster/core/interfaces/local-state';
+import type { LoadedUnit, InvocationTimes, InvocationResult } from '@muster/core/interfaces/systemd';
+import type { Crash } from '@muster/core/model/check-state';
+import { processActivityOf, isActive } from '@muster/core/status/activity';
 
 /** A pass's observation of a service that may have crashed. Times are ms on the boot clock. */
 export interface ServiceObservation {

@@ -1,6 +1,7 @@
-import { unitFactsOf } from '@muster/core';
-import type { InvocationNote, Unsubscribe } from '@muster/core';
-import { mayHaveBundles } from '@muster/core/files';
+import { mayHaveBundles } from '@muster/core/files/bundle-section';
+import type { InvocationNote } from '@muster/core/interfaces/local-state';
+import type { Unsubscribe } from '@muster/core/runtime/clock';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 import type { AssignmentProblem } from '../decide/states.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
 import { mountedPaths } from '../prepare/placed-unit.ts';

@@ -1,4 +1,7 @@
-import type { HealthCheck, Clock, Probe, ProbeResult } from '@muster/core';
+import type { ProbeResult } from '@muster/core/interfaces/prober';
+import type { Probe } from '@muster/core/model/check-state';
+import type { HealthCheck } from '@muster/core/options/health-check';
+import type { Clock } from '@muster/core/runtime/clock';
 import { ProbeLoops } from './probe-loops.ts';
 import type { ProbedServiceRun } from './probe-loops.ts';
 import { newPassingTally } from './probe-tally.ts';

@@ -1,5 +1,6 @@
-import { Semaphore } from '@muster/core';
-import type { ClockAndLog, ProbeResult, Prober } from '@muster/core';
+import type { ProbeResult, Prober } from '@muster/core/interfaces/prober';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { Semaphore } from '@muster/core/runtime/semaphore';
 import type { AgentObserver } from '../act/observer.ts';
 import {
   nextProbeAt,

@@ -1,4 +1,4 @@
-import type { HealthCheck } from '@muster/core';
+import type { HealthCheck } from '@muster/core/options/health-check';
 import * as fc from 'fast-check';
 import {
   newPassingTally,

@@ -1,9 +1,6 @@
-import type {
-  HealthCheck,
-  ProbeFailure,
-  HealthCheckState,
-  SavedHealthCheckState,
-} from '@muster/core';
+import type { SavedHealthCheckState } from '@muster/core/interfaces/local-state';
+import type { ProbeFailure, HealthCheckState } from '@muster/core/model/check-state';
+import type { HealthCheck } from '@muster/core/options/health-check';
 
 /** The accumulated probe results for one run of a service. Times are ms on the boot clock. */
 export interface ProbeTally extends SavedHealthCheckState {

@@ -1,5 +1,8 @@
-import { mayBeQuadlet, unitFactsOf } from '@muster/core';
-import type { ClockAndLog, ContainerRuntime, RunningContainer } from '@muster/core';
+import type { ContainerRuntime } from '@muster/core/interfaces/containers';
+import type { RunningContainer } from '@muster/core/model/unit-state';
+import { mayBeQuadlet } from '@muster/core/quadlet/stored-text';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 
 export interface ContainerInspectorOptions extends ClockAndLog {
   readonly containers?: ContainerRuntime | undefined;

@@ -1,6 +1,11 @@
-import { unitFactsOf, lastOption, tryParseUnitFile, quadletTypeIn } from '@muster/core';
-import type { HealthCheck, Log, ProbeRequest } from '@muster/core';
-import { verifyConfinedText, readConfinedMark } from '@muster/core/confinement';
+import { verifyConfinedText } from '@muster/core/confinement/confine-unit';
+import { readConfinedMark } from '@muster/core/confinement/mark';
+import type { ProbeRequest } from '@muster/core/interfaces/prober';
+import type { HealthCheck } from '@muster/core/options/health-check';
+import { quadletTypeIn } from '@muster/core/quadlet/stored-text';
+import type { Log } from '@muster/core/runtime/log';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
+import { lastOption, tryParseUnitFile } from '@muster/core/unit-file/parser';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 
 /** A service's health check, with the text of the unit file that defines it. */

@@ -1,11 +1,8 @@
-import { unitFactsOf, isActive } from '@muster/core';
-import type {
-  SavedHealthCheckState,
-  Crash,
-  InvocationNote,
-  Systemd,
-  InvocationResult,
-} from '@muster/core';
+import type { SavedHealthCheckState, InvocationNote } from '@muster/core/interfaces/local-state';
+import type { Systemd, InvocationResult } from '@muster/core/interfaces/systemd';
+import type { Crash } from '@muster/core/model/check-state';
+import { isActive } from '@muster/core/status/activity';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 import type { CheckpointCache } from '../act/checkpoints.ts';
 import type { AssignmentProblem, HealthStateFields } from '../decide/states.ts';
 import { readRestartOptions } from '../decide/unit-options.ts';

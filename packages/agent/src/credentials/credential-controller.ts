@@ -1,24 +1,17 @@
 import { isDeepStrictEqual } from 'node:util';
-import {
-  CredentialNotSetError,
-  mayRequestCredentials,
-  namedCredentials,
-  parseUnitFile,
-  ReconcileLoop,
-  credentialRestartRevision,
-  untilAborted,
-} from '@muster/core';
-import type {
-  AgentRegistry,
-  Credential,
-  CredentialRegistry,
-  RequestedCredential,
-  Revision,
-  Unsubscribe,
-  WatchedRecords,
-} from '@muster/core';
-import { isUndoneByRestore } from '@muster/core/recovery';
-import { proxyCredentialPrefixes } from '@muster/core/routes';
+import type { AgentRegistry } from '@muster/core/interfaces/agent-registry';
+import type { CredentialRegistry, WatchedRecords } from '@muster/core/interfaces/discovery';
+import { credentialRestartRevision, proxyCredentialPrefixes } from '@muster/core/model/credential';
+import type { Credential } from '@muster/core/model/credential';
+import type { Revision } from '@muster/core/model/unit';
+import { isUndoneByRestore } from '@muster/core/recovery/machine-notes';
+import type { Unsubscribe } from '@muster/core/runtime/clock';
+import { CredentialNotSetError } from '@muster/core/runtime/errors';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
+import { untilAborted } from '@muster/core/runtime/signals';
+import { mayRequestCredentials, namedCredentials } from '@muster/core/unit-file/named-credentials';
+import type { RequestedCredential } from '@muster/core/unit-file/named-credentials';
+import { parseUnitFile } from '@muster/core/unit-file/parser';
 import { lastRequestedState } from '../decide/kept.ts';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 import { InstalledCredentials } from './local-credentials.ts';

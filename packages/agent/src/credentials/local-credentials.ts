@@ -1,5 +1,9 @@
-import { messageOf, Mutex, StoreUnavailableError } from '@muster/core';
-import type { ClockAndLog, Credential, CredentialRegistry, Revision } from '@muster/core';
+import type { CredentialRegistry } from '@muster/core/interfaces/discovery';
+import type { Credential } from '@muster/core/model/credential';
+import type { Revision } from '@muster/core/model/unit';
+import { Mutex } from '@muster/core/runtime/concurrency';
+import { messageOf, StoreUnavailableError } from '@muster/core/runtime/errors';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 
 /** Fetches a credential's value and its record's mod revision. Returns null if it is not set. */
 export type FetchCredentialValue = (

@@ -1,5 +1,6 @@
-import { namedCredentials, optionValues, parseUnitFile } from '@muster/core';
-import type { UnitFile } from '@muster/core';
+import { namedCredentials } from '@muster/core/unit-file/named-credentials';
+import { optionValues, parseUnitFile } from '@muster/core/unit-file/parser';
+import type { UnitFile } from '@muster/core/unit-file/parser';
 
 /** Match shell commands that write into the credstore: by redirection, output flag or copy. */
 const writePatterns = [

@@ -1,4 +1,5 @@
-import type { Assignment, UnitCheckpoint } from '@muster/core';
+import type { UnitCheckpoint } from '@muster/core/interfaces/local-state';
+import type { Assignment } from '@muster/core/model/assignment';
 import { planUnitTask } from './plan.ts';
 import type { UnitInput, UnitTask } from './unit-task.ts';
 

@@ -1,8 +1,10 @@
 import { hash as digest } from 'node:crypto';
-import { unitFactsOf, tryParseUnitFile } from '@muster/core';
-import { readConfinedMark, readSandboxLimits } from '@muster/core/confinement';
-import type { PortSpan } from '@muster/core/confinement';
-import { autoPortRange } from '@muster/core/routes';
+import { readConfinedMark } from '@muster/core/confinement/mark';
+import { readSandboxLimits } from '@muster/core/confinement/sandbox';
+import type { PortSpan } from '@muster/core/model/limits';
+import { autoPortRange } from '@muster/core/model/route';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
+import { tryParseUnitFile } from '@muster/core/unit-file/parser';
 
 /** How many departed units keep their former ports reserved. */
 const maxFormer = 1_000;

@@ -1,4 +1,5 @@
-import { groupBy, isActive } from '@muster/core';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { isActive } from '@muster/core/status/activity';
 import { isRunningOrChanging } from './predicates.ts';
 import type { UnitInput, UnitTask } from './unit-task.ts';
 

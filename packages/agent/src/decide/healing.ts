@@ -1,5 +1,6 @@
-import { expandSpecifiers } from '@muster/core';
-import type { JobEnd, LoadedUnit, Log } from '@muster/core';
+import type { JobEnd, LoadedUnit } from '@muster/core/interfaces/systemd';
+import type { Log } from '@muster/core/runtime/log';
+import { expandSpecifiers } from '@muster/core/unit-file/unit-name';
 import { isUnitStopping, isRunningOrChanging } from './predicates.ts';
 import { readRestartOptions } from './unit-options.ts';
 import type { AgentRestartOptions } from './unit-options.ts';

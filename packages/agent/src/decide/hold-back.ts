@@ -1,5 +1,5 @@
-import { CredentialNotSetError, ImagePullError, StoreUnavailableError } from '@muster/core';
-import { FilesNoSpaceError, FilesUnavailableError } from '@muster/core/files';
+import { FilesNoSpaceError, FilesUnavailableError } from '@muster/core/files/errors';
+import { CredentialNotSetError, ImagePullError, StoreUnavailableError } from '@muster/core/runtime/errors';
 import { isRunningOrChanging } from './predicates.ts';
 import { readDependencies } from './unit-options.ts';
 import type { UnitInput, UnitTask } from './unit-task.ts';

@@ -1,5 +1,8 @@
-import { isHolder } from '@muster/core';
-import type { AgentSnapshot, Assignment, JobRunMark, UnitCheckpoint } from '@muster/core';
+import type { AgentSnapshot } from '@muster/core/interfaces/agent-registry';
+import type { UnitCheckpoint } from '@muster/core/interfaces/local-state';
+import { isHolder } from '@muster/core/model/assignment';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { JobRunMark } from '@muster/core/model/job-run';
 import { isRunningOrChanging } from './predicates.ts';
 import { credentialCheckpointFields } from './new-credentials.ts';
 import { noOpTask } from './unit-task.ts';

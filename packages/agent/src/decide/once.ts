@@ -1,5 +1,9 @@
-import { describeFailedJobRun, failureStatusText, isHolder, isOnceJobDone } from '@muster/core';
-import type { Assignment, JobRun, JobRunMark, JobRunStage, StateReport } from '@muster/core';
+import type { StateReport } from '@muster/core/interfaces/agent-registry';
+import { isHolder } from '@muster/core/model/assignment';
+import type { Assignment } from '@muster/core/model/assignment';
+import { describeFailedJobRun, isOnceJobDone } from '@muster/core/model/job-run';
+import type { JobRun, JobRunMark, JobRunStage } from '@muster/core/model/job-run';
+import { failureStatusText } from '@muster/core/status/failure-phrases';
 import { isStartRequested, isRunningOrChanging } from './predicates.ts';
 import type { JobType, MachineFacts, UnitInput } from './unit-task.ts';
 

@@ -1,4 +1,6 @@
-import type { Assignment, LoadedUnit, UnitCheckpoint } from '@muster/core';
+import type { UnitCheckpoint } from '@muster/core/interfaces/local-state';
+import type { LoadedUnit } from '@muster/core/interfaces/systemd';
+import type { Assignment } from '@muster/core/model/assignment';
 import * as fc from 'fast-check';
 import { checkpointBeforeJob, planUnitTask } from './plan.ts';
 import type { MachineFacts, UnitInput } from './unit-task.ts';

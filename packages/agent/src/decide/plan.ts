@@ -1,5 +1,8 @@
-import type { Assignment, UnitCheckpoint } from '@muster/core';
-import { mustWithholdUnitFile, isTriggerUnit, isAutoRestartSubState } from '@muster/core';
+import type { UnitCheckpoint } from '@muster/core/interfaces/local-state';
+import { mustWithholdUnitFile } from '@muster/core/model/assignment';
+import type { Assignment } from '@muster/core/model/assignment';
+import { isAutoRestartSubState } from '@muster/core/model/unit-state';
+import { isTriggerUnit } from '@muster/core/options/companions';
 import {
   isHealthRestartDue,
   isStartRequested,

@@ -1,4 +1,6 @@
-import type { Assignment, LoadedUnit, UnitCheckpoint, InvocationResult } from '@muster/core';
+import type { UnitCheckpoint } from '@muster/core/interfaces/local-state';
+import type { LoadedUnit, InvocationResult } from '@muster/core/interfaces/systemd';
+import type { Assignment } from '@muster/core/model/assignment';
 import { deriveUnitState } from './states.ts';
 
 const checkpoint = (unit: string): UnitCheckpoint => ({

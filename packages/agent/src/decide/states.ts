@@ -1,17 +1,13 @@
-import {
-  skippedStartResult,
-  CredentialNotSetError,
-  messageOf,
-  sameTimer,
-  isAutoRestartSubState,
-} from '@muster/core';
-import type { AgentProblemDetails, ProcessExit, StateReport, InvocationResult } from '@muster/core';
-import {
-  FilesNoSpaceError,
-  FilesUnavailableError,
-  bundleImageRepository,
-} from '@muster/core/files';
-import type { PendingDownload } from '@muster/core/files';
+import { bundleImageRepository } from '@muster/core/files/bundle-mounts';
+import { FilesNoSpaceError, FilesUnavailableError } from '@muster/core/files/errors';
+import type { StateReport } from '@muster/core/interfaces/agent-registry';
+import { skippedStartResult } from '@muster/core/interfaces/systemd';
+import type { InvocationResult } from '@muster/core/interfaces/systemd';
+import type { ProcessExit } from '@muster/core/model/exit-status';
+import { sameTimer } from '@muster/core/model/timer';
+import { isAutoRestartSubState } from '@muster/core/model/unit-state';
+import type { AgentProblemDetails, PendingDownload } from '@muster/core/model/unit-state';
+import { CredentialNotSetError, messageOf } from '@muster/core/runtime/errors';
 import { isRunningOrChanging } from './predicates.ts';
 import { lastRequestedState } from './kept.ts';
 import { withOnceRunResult } from './once.ts';

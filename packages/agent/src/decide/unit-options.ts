@@ -1,14 +1,8 @@
-import {
-  expandSpecifiers,
-  isSystemdTrue,
-  joinedPodAndNetworkUnits,
-  lastOption,
-  optionValues,
-  parseUnitFile,
-  parseUnitName,
-  quadletUnitName,
-} from '@muster/core';
-import type { UnitFile } from '@muster/core';
+import { quadletUnitName } from '@muster/core/quadlet/file-names';
+import { joinedPodAndNetworkUnits } from '@muster/core/quadlet/stored-text';
+import { isSystemdTrue, lastOption, optionValues, parseUnitFile } from '@muster/core/unit-file/parser';
+import type { UnitFile } from '@muster/core/unit-file/parser';
+import { expandSpecifiers, parseUnitName } from '@muster/core/unit-file/unit-name';
 
 /** The options of a unit file that `AgentRestartPolicy` needs. Specifiers are not expanded. */
 export interface AgentRestartOptions {

@@ -1,13 +1,10 @@
-import type {
-  AgentRegistry,
-  Assignment,
-  JobEnd,
-  LoadedUnit,
-  Revision,
-  JobRunMark,
-  UnitCheckpoint,
-} from '@muster/core';
-import type { KeptUnitInfo } from '@muster/core/recovery';
+import type { AgentRegistry } from '@muster/core/interfaces/agent-registry';
+import type { UnitCheckpoint } from '@muster/core/interfaces/local-state';
+import type { JobEnd, LoadedUnit } from '@muster/core/interfaces/systemd';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { JobRunMark } from '@muster/core/model/job-run';
+import type { Revision } from '@muster/core/model/unit';
+import type { KeptUnitInfo } from '@muster/core/model/unit-state';
 
 export type JobType = JobEnd['type'];
 

@@ -1,14 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
-import { ReconcileLoop } from '@muster/core';
-import type {
-  AgentRegistry,
-  Assignment,
-  AssignmentDiskStore,
-  ClockAndLog,
-  CachedAssignments,
-  AgentSnapshot,
-  Revision,
-} from '@muster/core';
+import type { AgentRegistry, AgentSnapshot } from '@muster/core/interfaces/agent-registry';
+import type { AssignmentDiskStore, CachedAssignments } from '@muster/core/interfaces/local-state';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Revision } from '@muster/core/model/unit';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import type { KeptUnitFileCollector } from './kept-files.ts';
 
 export interface AssignmentCacheOptions extends ClockAndLog {

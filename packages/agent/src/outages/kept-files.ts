@@ -1,21 +1,14 @@
-import {
-  hashUnitFile,
-  Listeners,
-  MusterError,
-  tryParseUnitFile,
-  serializeUnitFile,
-} from '@muster/core';
-import type {
-  AgentSnapshot,
-  AssignmentDiskStore,
-  Log,
-  Revision,
-  UnitCheckpoint,
-  Unsubscribe,
-} from '@muster/core';
-import type { BundleMountHost } from '@muster/core/files';
-import { keptUnitFileExcerpt } from '@muster/core/recovery';
-import type { KeptUnitFile, KeptUnitFileStore } from '@muster/core/recovery';
+import type { AgentSnapshot } from '@muster/core/interfaces/agent-registry';
+import type { BundleMountHost } from '@muster/core/interfaces/bundle-store';
+import type { AssignmentDiskStore, UnitCheckpoint } from '@muster/core/interfaces/local-state';
+import type { Revision } from '@muster/core/model/unit';
+import { keptUnitFileExcerpt } from '@muster/core/recovery/kept';
+import type { KeptUnitFile, KeptUnitFileStore } from '@muster/core/recovery/kept';
+import type { Unsubscribe } from '@muster/core/runtime/clock';
+import { MusterError } from '@muster/core/runtime/errors';
+import { Listeners } from '@muster/core/runtime/listeners';
+import type { Log } from '@muster/core/runtime/log';
+import { hashUnitFile, tryParseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import { isPreRestoreCheckpoint, lastRequestedState } from '../decide/kept.ts';
 import type { UnitFileReader } from '../decide/unit-task.ts';
 

@@ -1,4 +1,4 @@
-import { VirtualClock } from '@muster/core/testing';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { FakeSystemd } from '@muster/systemd';
 import { waitForUnitsAtShutdown } from './machine-shutdown.ts';
 

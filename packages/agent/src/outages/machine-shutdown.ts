@@ -1,4 +1,5 @@
-import type { ClockAndLog, LoadedUnit, Systemd } from '@muster/core';
+import type { LoadedUnit, Systemd } from '@muster/core/interfaces/systemd';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import { isRunningOrChanging } from '../decide/predicates.ts';
 
 export interface MachineShutdownOptions extends ClockAndLog {

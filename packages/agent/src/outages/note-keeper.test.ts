@@ -1,7 +1,10 @@
-import { Listeners } from '@muster/core';
-import type { AgentSnapshot, Assignment, Credential, StickyPin } from '@muster/core';
-import type { MachineNotes } from '@muster/core/recovery';
-import { VirtualClock } from '@muster/core/testing';
+import type { AgentSnapshot } from '@muster/core/interfaces/agent-registry';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Credential } from '@muster/core/model/credential';
+import type { MachineNotes } from '@muster/core/model/machine-notes';
+import type { StickyPin } from '@muster/core/model/pin';
+import { Listeners } from '@muster/core/runtime/listeners';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { MachineNoteKeeper } from './note-keeper.ts';
 
 const ignore = (): void => undefined;

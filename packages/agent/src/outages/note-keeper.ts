@@ -1,16 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
-import { ReconcileLoop } from '@muster/core';
-import type {
-  AgentRegistry,
-  Assignment,
-  ClockAndLog,
-  Credential,
-  Revision,
-  StickyPin,
-  WatchedRecords,
-} from '@muster/core';
-import { isUndoneByRestore } from '@muster/core/recovery';
-import type { PinNote, MachineNotes, RevisionNote } from '@muster/core/recovery';
+import type { AgentRegistry } from '@muster/core/interfaces/agent-registry';
+import type { WatchedRecords } from '@muster/core/interfaces/discovery';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Credential } from '@muster/core/model/credential';
+import type { PinNote, MachineNotes, RevisionNote } from '@muster/core/model/machine-notes';
+import type { StickyPin } from '@muster/core/model/pin';
+import type { Revision } from '@muster/core/model/unit';
+import { isUndoneByRestore } from '@muster/core/recovery/machine-notes';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import type { CredentialDiskStore } from '../credentials/local-credentials.ts';
 
 export interface NoteKeeperOptions extends ClockAndLog {

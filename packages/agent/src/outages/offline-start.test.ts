@@ -1,6 +1,7 @@
-import { VirtualClock } from '@muster/core/testing';
-import { StoreUnavailableError } from '@muster/core';
-import type { Assignment, UnitCheckpoint } from '@muster/core';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
+import type { UnitCheckpoint } from '@muster/core/interfaces/local-state';
+import type { Assignment } from '@muster/core/model/assignment';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import * as fc from 'fast-check';
 import { planUnitTask } from '../decide/plan.ts';
 import type { MachineFacts, UnitInput } from '../decide/unit-task.ts';

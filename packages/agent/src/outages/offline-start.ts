@@ -1,16 +1,11 @@
-import type {
-  AgentRegistry,
-  AgentSnapshot,
-  Assignment,
-  AssignmentDiskStore,
-  CachedAssignments,
-  Clock,
-  ClockAndLog,
-  SavedMachineLease,
-  StoreConnectivity,
-  Unsubscribe,
-} from '@muster/core';
-import { Listeners, StoreUnavailableError } from '@muster/core';
+import type { AgentRegistry, AgentSnapshot } from '@muster/core/interfaces/agent-registry';
+import type { StoreConnectivity } from '@muster/core/interfaces/leadership';
+import type { AssignmentDiskStore, CachedAssignments, SavedMachineLease } from '@muster/core/interfaces/local-state';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Clock, Unsubscribe } from '@muster/core/runtime/clock';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
+import { Listeners } from '@muster/core/runtime/listeners';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import { planUnitTask } from '../decide/plan.ts';
 import type { MachineFacts, UnitInput, UnitTask } from '../decide/unit-task.ts';
 

@@ -1,5 +1,8 @@
-import { earlierDeadlines, leaseDeadlines } from '@muster/core';
-import type { AgentRegistry, ClockAndLog, LeaseDeadlines, LoadedUnit, Systemd } from '@muster/core';
+import type { AgentRegistry } from '@muster/core/interfaces/agent-registry';
+import type { LoadedUnit, Systemd } from '@muster/core/interfaces/systemd';
+import { earlierDeadlines, leaseDeadlines } from '@muster/core/model/lease-term';
+import type { LeaseDeadlines } from '@muster/core/model/lease-term';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import { isUnitStopping, isRunningOrChanging } from '../decide/predicates.ts';
 
 export interface SelfFencingOptions extends ClockAndLog {

@@ -1,16 +1,12 @@
-import { InvalidInputError, getOrCreate } from '@muster/core';
-import {
-  indexEntriesByPath,
-  hasSpecifier,
-  entryKindInBundle,
-  mountLayoutProblems,
-  optionLineAt,
-  missingMountPoints,
-  enclosingMount,
-  pathBelow,
-  resolvePathInBundle,
-} from '@muster/core/files';
-import type { BundleEntriesByPath, Manifest, BundleMountHost } from '@muster/core/files';
+import type { Manifest } from '@muster/core/files/manifest';
+import { indexEntriesByPath, entryKindInBundle, missingMountPoints, resolvePathInBundle } from '@muster/core/files/mount-points';
+import type { BundleEntriesByPath } from '@muster/core/files/mount-points';
+import { optionLineAt, enclosingMount } from '@muster/core/files/mounts';
+import { hasSpecifier, pathBelow } from '@muster/core/files/paths';
+import type { BundleMountHost } from '@muster/core/interfaces/bundle-store';
+import { mountLayoutProblems } from '@muster/core/lint/check-files';
+import { InvalidInputError } from '@muster/core/runtime/errors';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { mountDestinationsOnHost } from './placed-unit.ts';
 import type { UnitWithLocalPaths } from './placed-unit.ts';
 

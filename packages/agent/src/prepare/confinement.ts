@@ -1,5 +1,6 @@
-import { InvalidInputError } from '@muster/core';
-import { verifyConfinedText, readConfinedMark } from '@muster/core/confinement';
+import { verifyConfinedText } from '@muster/core/confinement/confine-unit';
+import { readConfinedMark } from '@muster/core/confinement/mark';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 import type { Provider } from './provider.ts';
 
 /** Returns a sentence if a confined unit would get something that belongs to the host, or null. */

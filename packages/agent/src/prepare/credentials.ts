@@ -1,4 +1,4 @@
-import { mayRequestCredentials } from '@muster/core';
+import { mayRequestCredentials } from '@muster/core/unit-file/named-credentials';
 import { credentialsNeededBy } from '../credentials/credential-controller.ts';
 import type { CredentialInstaller } from '../credentials/credential-controller.ts';
 import { credentialsCreatedAtStart } from '../credentials/made-at-start.ts';

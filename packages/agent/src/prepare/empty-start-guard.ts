@@ -1,13 +1,13 @@
-import {
-  backoffMs,
-  backupSecretOf,
-  backupUnitsOf,
-  isHolder,
-  Listeners,
-  ReconcileLoop,
-  tryOrNull,
-} from '@muster/core';
-import type { AwaitedData, BackupGroup, ClockAndLog, ClusterView } from '@muster/core';
+import { backupSecretOf } from '@muster/core/data/backup-job';
+import { backupUnitsOf } from '@muster/core/data/backup-names';
+import type { ClusterView } from '@muster/core/interfaces/cluster-view';
+import { isHolder } from '@muster/core/model/assignment';
+import type { AwaitedData, BackupGroup } from '@muster/core/model/backup-group';
+import { backoffMs } from '@muster/core/runtime/backoff';
+import { tryOrNull } from '@muster/core/runtime/errors';
+import { Listeners } from '@muster/core/runtime/listeners';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import { isRunningOrChanging } from '../decide/predicates.ts';
 import type { UnitInput, UnitTask } from '../decide/unit-task.ts';
 import type { PreparationAttempt, PreparationStep, Provider } from './provider.ts';

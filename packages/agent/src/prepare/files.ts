@@ -1,14 +1,13 @@
-import { messageOf, quadletTypeIn } from '@muster/core';
-import type { Clock } from '@muster/core';
-import {
-  FilesNoSpaceError,
-  FilesUnavailableError,
-  mayHaveBundles,
-  needsHostsFile,
-  bundleDigestsBySource,
-  bundlesNamedIn,
-} from '@muster/core/files';
-import type { Digest, Manifest, BundleProvider } from '@muster/core/files';
+import { bundleDigestsBySource, bundlesNamedIn } from '@muster/core/files/bundle-lines';
+import { needsHostsFile } from '@muster/core/files/bundle-mounts';
+import { mayHaveBundles } from '@muster/core/files/bundle-section';
+import { FilesNoSpaceError, FilesUnavailableError } from '@muster/core/files/errors';
+import type { Manifest } from '@muster/core/files/manifest';
+import type { BundleProvider } from '@muster/core/interfaces/bundle-store';
+import type { Digest } from '@muster/core/model/bundle';
+import { quadletTypeIn } from '@muster/core/quadlet/stored-text';
+import type { Clock } from '@muster/core/runtime/clock';
+import { messageOf } from '@muster/core/runtime/errors';
 import { checkFileMounts } from './check-file-mounts.ts';
 import { mountDestinationsOnHost, resolveUnitBundlePaths } from './placed-unit.ts';
 import type { UnitWithLocalPaths, BundleMountOptions } from './placed-unit.ts';

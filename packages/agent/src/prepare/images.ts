@@ -1,5 +1,6 @@
-import { mayBeQuadlet, parseUnitFile, quadletTypeIn } from '@muster/core';
-import type { ContainerRuntime } from '@muster/core';
+import type { ContainerRuntime } from '@muster/core/interfaces/containers';
+import { mayBeQuadlet, quadletTypeIn } from '@muster/core/quadlet/stored-text';
+import { parseUnitFile } from '@muster/core/unit-file/parser';
 import type { Provider } from './provider.ts';
 
 /** Generates the service of a Quadlet file, and gets its images. */

@@ -1,5 +1,7 @@
-import { awaitedMountsOf, awaitedMountsSection, parseUnitFile } from '@muster/core';
-import type { Clock, Systemd } from '@muster/core';
+import type { Systemd } from '@muster/core/interfaces/systemd';
+import { awaitedMountsOf, awaitedMountsSection } from '@muster/core/options/dependencies';
+import type { Clock } from '@muster/core/runtime/clock';
+import { parseUnitFile } from '@muster/core/unit-file/parser';
 import type { Provider } from './provider.ts';
 
 export interface MountWaitOptions {

@@ -1,6 +1,8 @@
-import { parseUnitFile, serializeUnitFile } from '@muster/core';
-import { makeManifest, fileSourceName, readFileSources, bundleLineFor } from '@muster/core/files';
-import type { BundleProvider, BundleMountHost } from '@muster/core/files';
+import { bundleLineFor } from '@muster/core/files/bundle-lines';
+import { makeManifest } from '@muster/core/files/manifest';
+import { fileSourceName, readFileSources } from '@muster/core/files/sources';
+import type { BundleProvider, BundleMountHost } from '@muster/core/interfaces/bundle-store';
+import { parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import { checkFileMounts } from './check-file-mounts.ts';
 import { resolveUnitBundlePaths } from './placed-unit.ts';
 

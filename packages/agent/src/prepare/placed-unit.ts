@@ -1,34 +1,19 @@
 import { join } from 'node:path';
-import {
-  InvalidInputError,
-  lastOption,
-  messageOf,
-  MusterError,
-  parseUnitFile,
-  quadletTypeIn,
-  serializeUnitFile,
-} from '@muster/core';
-import type { Prober, UnitFile } from '@muster/core';
-import {
-  sourcesWithDigests,
-  FilesUnavailableError,
-  hasSpecifier,
-  unitNameMakesPathUnsafe,
-  mountLayoutOf,
-  enclosingMount,
-  pathExpander,
-  addBundleMounts,
-  fileSourceName,
-  sourcesForArchitecture,
-  bundlesNamedIn,
-} from '@muster/core/files';
-import type {
-  Digest,
-  MountLayout,
-  ImageInBundle,
-  BundleProvider,
-  BundleMountHost,
-} from '@muster/core/files';
+import { sourcesWithDigests, sourcesForArchitecture, bundlesNamedIn } from '@muster/core/files/bundle-lines';
+import { addBundleMounts } from '@muster/core/files/bundle-mounts';
+import type { ImageInBundle } from '@muster/core/files/bundle-mounts';
+import { FilesUnavailableError } from '@muster/core/files/errors';
+import { mountLayoutOf, enclosingMount } from '@muster/core/files/mounts';
+import type { MountLayout } from '@muster/core/files/mounts';
+import { hasSpecifier, unitNameMakesPathUnsafe, pathExpander } from '@muster/core/files/paths';
+import { fileSourceName } from '@muster/core/files/sources';
+import type { BundleProvider, BundleMountHost } from '@muster/core/interfaces/bundle-store';
+import type { Prober } from '@muster/core/interfaces/prober';
+import type { Digest } from '@muster/core/model/bundle';
+import { quadletTypeIn } from '@muster/core/quadlet/stored-text';
+import { InvalidInputError, messageOf, MusterError } from '@muster/core/runtime/errors';
+import { lastOption, parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
+import type { UnitFile } from '@muster/core/unit-file/parser';
 
 export interface BundleMountOptions {
   /** Without a bundle store, units with `Files=` are reported as failed and are not started. */

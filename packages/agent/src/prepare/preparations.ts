@@ -1,6 +1,7 @@
-import { mustWithholdUnitFile, StoreUnavailableError } from '@muster/core';
-import type { Revision } from '@muster/core';
-import type { PendingDownload } from '@muster/core/files';
+import { mustWithholdUnitFile } from '@muster/core/model/assignment';
+import type { Revision } from '@muster/core/model/unit';
+import type { PendingDownload } from '@muster/core/model/unit-state';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import { holdBackBlockedTasks } from '../decide/hold-back.ts';
 import type { TaskBlocker, TasksByReadiness } from '../decide/hold-back.ts';
 import { isRunningOrChanging } from '../decide/predicates.ts';

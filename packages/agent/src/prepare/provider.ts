@@ -1,5 +1,8 @@
-import type { Assignment, QuadletSource, Revision, Unsubscribe } from '@muster/core';
-import type { PendingDownload } from '@muster/core/files';
+import type { QuadletSource } from '@muster/core/interfaces/containers';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Revision } from '@muster/core/model/unit';
+import type { PendingDownload } from '@muster/core/model/unit-state';
+import type { Unsubscribe } from '@muster/core/runtime/clock';
 import type { UnitFileReader, UnitInput, UnitTask } from '../decide/unit-task.ts';
 
 /** Gets one kind of thing that units need before they start. providers.ts lists all of them. */

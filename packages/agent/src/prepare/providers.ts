@@ -1,4 +1,5 @@
-import type { Clock, ContainerRuntime } from '@muster/core';
+import type { ContainerRuntime } from '@muster/core/interfaces/containers';
+import type { Clock } from '@muster/core/runtime/clock';
 import type { CredentialInstaller } from '../credentials/credential-controller.ts';
 import { confinementCheckProvider } from './confinement.ts';
 import type { ConfinedHostClashCheck } from './confinement.ts';

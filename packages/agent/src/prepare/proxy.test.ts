@@ -1,5 +1,5 @@
 import { setImmediate as settle } from 'node:timers/promises';
-import type { UnitCheckpoint } from '@muster/core';
+import type { UnitCheckpoint } from '@muster/core/interfaces/local-state';
 import type { UnitInput } from '../decide/unit-task.ts';
 import { proxyProvider } from './proxy.ts';
 

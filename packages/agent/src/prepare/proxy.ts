@@ -1,6 +1,7 @@
-import { unitFactsOf } from '@muster/core';
-import type { AgentRegistry, Log } from '@muster/core';
-import type { TrustedProxies } from '@muster/core/routes';
+import type { AgentRegistry } from '@muster/core/interfaces/agent-registry';
+import type { TrustedProxies } from '@muster/core/model/route';
+import type { Log } from '@muster/core/runtime/log';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 import { isRunningOrChanging } from '../decide/predicates.ts';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 import type { Provider } from './provider.ts';

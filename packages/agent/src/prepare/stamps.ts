@@ -1,5 +1,6 @@
-import { maxTimerSkewMs } from '@muster/core';
-import type { Clock, Systemd } from '@muster/core';
+import type { Systemd } from '@muster/core/interfaces/systemd';
+import { maxTimerSkewMs } from '@muster/core/model/timer';
+import type { Clock } from '@muster/core/runtime/clock';
 import type { UnitTask } from '../decide/unit-task.ts';
 import type { PreparationStep, Provider } from './provider.ts';
 

@@ -1,4 +1,4 @@
-import type { Unsubscribe } from '@muster/core';
+import type { Unsubscribe } from '@muster/core/runtime/clock';
 import type { Provider } from './provider.ts';
 
 /** Says whether this machine follows the cluster's setting of encryption. */

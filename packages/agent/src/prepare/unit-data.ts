@@ -1,11 +1,9 @@
-import {
-  dataScriptDirectory,
-  diskImageOf,
-  stateDirectoriesOf,
-  tryParseUnitFile,
-  unitFactsOf,
-} from '@muster/core';
-import type { DiskImage } from '@muster/core';
+import { dataScriptDirectory } from '@muster/core/data/backup-job';
+import { diskImageOf } from '@muster/core/options/disk-max';
+import type { DiskImage } from '@muster/core/options/disk-max';
+import { stateDirectoriesOf } from '@muster/core/options/sticky';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
+import { tryParseUnitFile } from '@muster/core/unit-file/parser';
 import type { Provider } from './provider.ts';
 
 /** The machine's part of `DiskMax=` and `Backup=`. The messages of errors are for the user. */

@@ -1,5 +1,5 @@
 import * as fc from 'fast-check';
-import type { StateReport } from '@muster/core';
+import type { StateReport } from '@muster/core/interfaces/agent-registry';
 import { rateLimitStateWrite } from './damping.ts';
 import type { RateLimitedUnitState } from './damping.ts';
 

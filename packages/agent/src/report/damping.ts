@@ -1,5 +1,6 @@
-import { drainingSubState, isServing } from '@muster/core';
-import type { StateReport } from '@muster/core';
+import type { StateReport } from '@muster/core/interfaces/agent-registry';
+import { drainingSubState } from '@muster/core/model/unit-state';
+import { isServing } from '@muster/core/status/condition';
 import { isSameDownload } from '../decide/states.ts';
 
 /** The state of a unit that etcd has, and how many more writes the unit may cause. */

@@ -1,6 +1,10 @@
-import { isActive, sameTimer, isAutoRestartSubState } from '@muster/core';
-import type { ClockAndLog, StateReport, Systemd, InvocationResult } from '@muster/core';
-import type { PendingDownload } from '@muster/core/files';
+import type { StateReport } from '@muster/core/interfaces/agent-registry';
+import type { Systemd, InvocationResult } from '@muster/core/interfaces/systemd';
+import { sameTimer } from '@muster/core/model/timer';
+import { isAutoRestartSubState } from '@muster/core/model/unit-state';
+import type { PendingDownload } from '@muster/core/model/unit-state';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { isActive } from '@muster/core/status/activity';
 import type { AwaitedJob } from '../act/applier.ts';
 import type { HealthPassContext, UnitHealthMonitor } from '../checks/unit-health.ts';
 import { deriveUnitState, isSameHealth, isSameReport } from '../decide/states.ts';

@@ -1,5 +1,8 @@
-import { drainingSubState, isActive, withTimeout } from '@muster/core';
-import type { AgentRegistry, ClockAndLog, StateReport } from '@muster/core';
+import type { AgentRegistry, StateReport } from '@muster/core/interfaces/agent-registry';
+import { drainingSubState } from '@muster/core/model/unit-state';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { withTimeout } from '@muster/core/runtime/timeout';
+import { isActive } from '@muster/core/status/activity';
 import type { AddressRecordWatcher } from '../act/own-addresses.ts';
 import type { UnitHealthMonitor } from '../checks/unit-health.ts';
 import { isSameReport } from '../decide/states.ts';

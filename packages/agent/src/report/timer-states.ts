@@ -1,11 +1,6 @@
-import type {
-  Clock,
-  SnapshotSummary,
-  Systemd,
-  SystemdTimerStatus,
-  TimerJobRun,
-  TimerState,
-} from '@muster/core';
+import type { Systemd, SystemdTimerStatus } from '@muster/core/interfaces/systemd';
+import type { SnapshotSummary, TimerJobRun, TimerState } from '@muster/core/model/timer';
+import type { Clock } from '@muster/core/runtime/clock';
 import { isRunningOrChanging } from '../decide/predicates.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
 

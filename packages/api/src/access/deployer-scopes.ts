@@ -11,9 +11,11 @@ import { budgetBytesPerWrite, deployerBudgetsOf } from '@muster/control/access/h
 import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { checkedPreviewLimits, storePreviewLimits } from '@muster/control/limits/write-limits';
-import { NotFoundError } from '@muster/core';
-import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
-import { builderProjectOf, isProjectOwnedName, projectNamePrefix } from '@muster/core/confinement';
+import { isProjectOwnedName, projectNamePrefix } from '@muster/core/confinement/ownership';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import { builderProjectOf } from '@muster/core/projects/builder-unit';
+import { NotFoundError } from '@muster/core/runtime/errors';
 import { projectApplyRequest } from '@muster/protocol/schemas/project-schemas';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import type { HttpExchange } from '../http/exchange.ts';

@@ -1,5 +1,5 @@
-import type { ClusterSnapshot } from '@muster/core';
-import { previewPoolName, previewPoolOf } from '@muster/core/confinement';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { previewPoolName, previewPoolOf } from '@muster/core/projects/previews';
 import { journalRequest } from '@muster/protocol/schemas/journal-schemas';
 import type { HttpExchange } from '../http/exchange.ts';
 import type { ProjectNameSource } from '../http/permission.ts';

@@ -1,8 +1,9 @@
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { destroyAbandonedBuilders } from '@muster/control/builds/abandoned-builders';
-import { builderUnitText } from '@muster/core/confinement';
-import { buildSelection, makeManifest } from '@muster/core/files';
+import { makeManifest } from '@muster/core/files/manifest';
+import { buildSelection } from '@muster/core/files/selection';
+import { builderUnitText } from '@muster/core/projects/builder-unit';
 import { gzipFileStream } from '@muster/files';
 import type { BuilderRequest } from '@muster/protocol';
 import { silentLog } from '../../../registry/src/fake-registry.ts';

@@ -1,7 +1,7 @@
 import { downloadPackage } from '@muster/control/builds/download-package';
 import { perServer } from '@muster/control/common/context';
 import type { ControlContext } from '@muster/control/common/context';
-import { MusterError } from '@muster/core';
+import { MusterError } from '@muster/core/runtime/errors';
 import type { DownloadLine } from '@muster/protocol';
 import { downloadRequest } from '@muster/protocol/schemas/download-schemas';
 import { endStreamOnClientClose, jsonLines } from '../http/exchange.ts';

@@ -1,6 +1,6 @@
 import { createApiClient } from '@muster/client';
 import { finishUpgradeWhenComplete } from '@muster/control/cluster/finish-upgrade';
-import { previousRelease, recordVersion } from '@muster/core';
+import { previousRelease, recordVersion } from '@muster/core/model/releases';
 import { createKey } from '@muster/trust';
 import { joinCluster } from '../../../client/src/join-cluster.ts';
 import { openFakeRegistry, silentLog } from '../../../registry/src/fake-registry.ts';

@@ -1,6 +1,6 @@
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { Rebalance } from '@muster/core';
+import type { Rebalance } from '@muster/core/model/move';
 import { ApiFixture, here } from '../testing/fixture.ts';
 
 const there = 'b'.repeat(32);

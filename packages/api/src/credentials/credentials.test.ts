@@ -1,5 +1,7 @@
 import type { ApiClient } from '@muster/client';
-import { unitFactsOf, maxCredentialBytes, recordVersion } from '@muster/core';
+import { maxCredentialBytes } from '@muster/core/model/credential';
+import { recordVersion } from '@muster/core/model/releases';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 import { get, prefixRange } from '../../../registry/src/store/store.ts';
 import { apiOperations } from '../operations.ts';
 import { requestAt } from '../testing/fixture.ts';

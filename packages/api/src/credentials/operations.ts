@@ -18,9 +18,10 @@ import {
   undoCredential,
 } from '@muster/control/credentials/write-credential';
 import type { SetCredentialRequest } from '@muster/control/credentials/write-credential';
-import { InvalidInputError, maxCredentialBytes } from '@muster/core';
-import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
-import { isProxyCredential } from '@muster/core/routes';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import { maxCredentialBytes, isProxyCredential } from '@muster/core/model/credential';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 import * as schemas from '@muster/protocol/schemas/discovery-schemas';
 import type { HttpExchange } from '../http/exchange.ts';
 import { writeContextOf } from '../http/write-context.ts';

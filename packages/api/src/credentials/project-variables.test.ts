@@ -1,4 +1,4 @@
-import { recordVersion } from '@muster/core';
+import { recordVersion } from '@muster/core/model/releases';
 import { requestAt } from '../testing/fixture.ts';
 import { firstId, TrustedCluster } from '../testing/trusted-cluster.ts';
 

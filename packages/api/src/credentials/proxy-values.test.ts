@@ -2,8 +2,8 @@ import { createPrivateKey, createPublicKey, generateKeyPairSync } from 'node:cry
 import { createApiClient } from '@muster/client';
 import { mayFetchCredential } from '@muster/control/credentials/credential-uses';
 import { normalizeProxyCredential } from '@muster/control/credentials/proxy-values';
-import { recordVersion } from '@muster/core';
-import type { CaKeyPair } from '@muster/core';
+import type { CaKeyPair } from '@muster/core/model/access';
+import { recordVersion } from '@muster/core/model/releases';
 import { createKey } from '@muster/trust';
 import { createAuthority, signCertificate } from '../../../trust/src/x509.ts';
 import type { CertificateContent } from '../../../trust/src/x509.ts';

@@ -1,7 +1,9 @@
 import { serversOnlyMessage } from '@muster/control/common/cluster-access';
 import { RequestError } from '@muster/control/common/errors';
 import { changeVariables, listVariables } from '@muster/control/credentials/project-variables';
-import { InvalidInputError, maxCredentialBytes, variableProblem } from '@muster/core';
+import { maxCredentialBytes } from '@muster/core/model/credential';
+import { variableProblem } from '@muster/core/projects/project-variables';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 import type { VariablesPatch } from '@muster/protocol';
 import * as schemas from '@muster/protocol/schemas/variable-schemas';
 import type { HttpExchange } from '../http/exchange.ts';

@@ -6,25 +6,17 @@ import {
 } from '@muster/control/data/request-operation';
 import { removeDataCopy, removeLocalDataCopy } from '@muster/control/data/remove-copy';
 import { requestDataUndo, requestGoBackToCopy } from '@muster/control/data/request-undo';
-import {
-  backedUpDirectories,
-  allDataCopies,
-  defaultSnapshotOf,
-  effectiveDataOperation,
-  backupUnitsOf,
-  canUndoDataRestore,
-  currentBackupFaults,
-  currentFactsOf,
-  dataOutside,
-  doubtAboutPresentData,
-  mergeTimerHistory,
-  stoppedForBackup,
-  unitsTiedTo,
-  unitsWithBackup,
-  partialCopyText,
-  wayBackOf,
-} from '@muster/core';
-import type { ClusterSnapshot, DataOperation } from '@muster/core';
+import { backedUpDirectories, unitsWithBackup } from '@muster/core/data/backup-job';
+import { backupUnitsOf } from '@muster/core/data/backup-names';
+import { allDataCopies, doubtAboutPresentData } from '@muster/core/data/copies';
+import { defaultSnapshotOf } from '@muster/core/data/default-snapshot';
+import { currentFactsOf, dataOutside, unitsTiedTo } from '@muster/core/data/directories';
+import { partialCopyText, wayBackOf } from '@muster/core/data/way-back';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { effectiveDataOperation, canUndoDataRestore } from '@muster/core/model/data-operation';
+import type { DataOperation } from '@muster/core/model/data-operation';
+import { currentBackupFaults, stoppedForBackup } from '@muster/core/status/data-backup-problems';
+import { mergeTimerHistory } from '@muster/core/unit-facts/timer-history';
 import type { DataBackupsBody, DataCopiesBody, DataOperationBody } from '@muster/protocol';
 import {
   dataCopyQuery,

@@ -1,4 +1,6 @@
-import type { Brake, MachineLoss, RecordChange } from '@muster/core';
+import type { RecordChange } from '@muster/core/interfaces/history';
+import type { Brake } from '@muster/core/model/cluster';
+import type { MachineLoss } from '@muster/core/model/machine';
 import type { EventBody } from '@muster/protocol';
 import { deriveEvents } from './derive-events.ts';
 

@@ -1,6 +1,6 @@
-import { describeChangeFailure, describeRollback } from '@muster/core';
-import type { ChangeFailure } from '@muster/core';
-import { describeErrorCheck } from '@muster/core/routes';
+import type { ChangeFailure } from '@muster/core/model/rolling-update';
+import { describeErrorCheck } from '@muster/core/routes/error-limit';
+import { describeChangeFailure, describeRollback } from '@muster/core/status/rolling-update-problems';
 import { shortMachineId } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';

@@ -1,4 +1,4 @@
-import type { Revision } from '@muster/core';
+import type { Revision } from '@muster/core/model/unit';
 
 /**
  * A position in the event stream. Without an index, the client has seen all events up to this

@@ -1,14 +1,10 @@
-import type {
-  Assignment,
-  RemovalAuditEntry,
-  HealthCheckState,
-  Leader,
-  Machine,
-  OperatorMetadata,
-  RecordChange,
-  Unit,
-  UnitState,
-} from '@muster/core';
+import type { RemovalAuditEntry, RecordChange } from '@muster/core/interfaces/history';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { HealthCheckState } from '@muster/core/model/check-state';
+import type { Leader } from '@muster/core/model/cluster';
+import type { Machine, OperatorMetadata } from '@muster/core/model/machine';
+import type { Unit } from '@muster/core/model/unit';
+import type { UnitState } from '@muster/core/model/unit-state';
 import type { EventBody } from '@muster/protocol';
 import { deriveEvents } from './derive-events.ts';
 

@@ -1,4 +1,4 @@
-import type { ChangeBatch, RecordChange } from '@muster/core';
+import type { ChangeBatch, RecordChange } from '@muster/core/interfaces/history';
 import type { EventBody, EventContent } from '@muster/protocol';
 import { brakeEvent, machineLossEvent } from './brake-events.ts';
 import { rollingUpdateEvent } from './change-events.ts';

@@ -1,4 +1,4 @@
-import type { RecordChange } from '@muster/core';
+import type { RecordChange } from '@muster/core/interfaces/history';
 
 export type RecordChangeOf<T extends RecordChange['type']> = Extract<
   RecordChange,

@@ -9,7 +9,7 @@ import path from 'node:path';
 import * as fc from 'fast-check';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
 import { parseSse } from '@muster/protocol';
 import type { ServerSentEvent } from '@muster/protocol';
 import type { EventStreamItem, EventsQuery } from '../../../client/src/read-events.ts';

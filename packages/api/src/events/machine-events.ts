@@ -1,5 +1,6 @@
-import { allocatableOf, formatBytes } from '@muster/core';
-import type { Machine } from '@muster/core';
+import type { Machine } from '@muster/core/model/machine';
+import { allocatableOf } from '@muster/core/options/capacity';
+import { formatBytes } from '@muster/core/text/quantities';
 import { recordTransition, shortMachineId } from '@muster/protocol';
 import type { EventContent, MachineEventFields } from '@muster/protocol';
 import { describeRole } from '@muster/trust';

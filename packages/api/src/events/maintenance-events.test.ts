@@ -1,4 +1,4 @@
-import type { Maintenance } from '@muster/core';
+import type { Maintenance } from '@muster/core/model/maintenance';
 import { maintenanceEvent } from './maintenance-events.ts';
 
 const machine = `1234abcd${'1'.repeat(24)}`;

@@ -1,4 +1,6 @@
-import type { EncryptionSettings, FirewallSettings, Policy } from '@muster/core';
+import type { Policy } from '@muster/core/model/cluster-settings';
+import type { EncryptionSettings } from '@muster/core/model/encryption';
+import type { FirewallSettings } from '@muster/core/model/firewall';
 import { settingsEvent } from './policy-events.ts';
 
 const set = (placement: Policy['placement']): Policy => ({

@@ -1,5 +1,5 @@
-import { clusterSettingEntries, formatSetting, policySettingNames } from '@muster/core';
-import type { SettingValues } from '@muster/core';
+import { clusterSettingEntries, formatSetting, policySettingNames } from '@muster/core/model/cluster-settings';
+import type { SettingValues } from '@muster/core/model/cluster-settings';
 import { pickDefined, recordTransition } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';

@@ -1,5 +1,5 @@
-import { isRolledOut } from '@muster/core';
-import type { ProjectRevision } from '@muster/core';
+import type { ProjectRevision } from '@muster/core/model/project';
+import { isRolledOut } from '@muster/core/projects/pending-writes';
 import type { EventContent } from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';
 import type { EventTxnContext } from './unit-events.ts';

@@ -1,4 +1,4 @@
-import type { Rebalance } from '@muster/core';
+import type { Rebalance } from '@muster/core/model/move';
 import { rebalanceEvent } from './rebalance-events.ts';
 
 const begun: Rebalance = {

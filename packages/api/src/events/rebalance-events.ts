@@ -1,5 +1,5 @@
-import { pluralize } from '@muster/core';
-import type { Rebalance } from '@muster/core';
+import type { Rebalance } from '@muster/core/model/move';
+import { pluralize } from '@muster/core/text/quantities';
 import { recordTransition } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';

@@ -1,4 +1,4 @@
-import type { Project } from '@muster/core';
+import type { Project } from '@muster/core/model/project';
 import type { EventBody } from '@muster/protocol';
 import { isRoutineSyncEvent } from './routine-syncs.ts';
 

@@ -1,5 +1,5 @@
-import { processActivityOf } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { processActivityOf } from '@muster/core/status/activity';
 import type { EventBody } from '@muster/protocol';
 
 /** Whether an event only says that a sync, which runs twice a minute, has begun or ended as usual. */

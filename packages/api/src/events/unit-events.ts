@@ -1,12 +1,10 @@
-import {
-  processActivityOf,
-  healthCheckNote,
-  describeCrash,
-  failureStatusText,
-  describeFlapping,
-  escapeControls,
-} from '@muster/core';
-import type { Assignment, RemovalAuditEntry, Unit, UnitState } from '@muster/core';
+import type { RemovalAuditEntry } from '@muster/core/interfaces/history';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Unit } from '@muster/core/model/unit';
+import type { UnitState } from '@muster/core/model/unit-state';
+import { processActivityOf } from '@muster/core/status/activity';
+import { healthCheckNote, describeCrash, failureStatusText, describeFlapping } from '@muster/core/status/failure-phrases';
+import { escapeControls } from '@muster/core/text/printable';
 import {
   eventFields,
   pickDefined,

@@ -1,14 +1,8 @@
 import { packageRolloutStage } from '@muster/control/updates/render-packages';
-import {
-  describePackages,
-  describeSoakFault,
-  describeUndo,
-  formatTimeSpan,
-  isRolledBack,
-  rollbackSetting,
-  undoOf,
-} from '@muster/core';
-import type { PackageUpdates } from '@muster/core';
+import type { PackageUpdates } from '@muster/core/model/package-updates';
+import { formatTimeSpan } from '@muster/core/text/time-span';
+import { describePackages, describeSoakFault } from '@muster/core/updates/package-rollout';
+import { describeUndo, isRolledBack, rollbackSetting, undoOf } from '@muster/core/updates/package-undo';
 import { recordTransition, shortMachineId } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';

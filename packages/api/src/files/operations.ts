@@ -18,9 +18,14 @@ import {
   renderBundles,
   scopeDownloadKeysToProject,
 } from '@muster/control/files/render-bundles';
-import { NotFoundError, forEachLimited, getOrCreate } from '@muster/core';
-import { selectedFiles, buildSelection, bundleLimits } from '@muster/core/files';
-import type { Digest, Manifest, ServedBundles } from '@muster/core/files';
+import { bundleLimits } from '@muster/core/files/manifest';
+import type { Manifest } from '@muster/core/files/manifest';
+import { selectedFiles, buildSelection } from '@muster/core/files/selection';
+import type { ServedBundles } from '@muster/core/interfaces/bundle-store';
+import type { Digest } from '@muster/core/model/bundle';
+import { forEachLimited } from '@muster/core/runtime/concurrency';
+import { NotFoundError } from '@muster/core/runtime/errors';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { BundlesBody, BundleStoredBody } from '@muster/protocol';
 import * as schemas from '@muster/protocol/schemas/bundle-schemas';
 import { listFreshnessQuery } from '@muster/protocol/schemas/queries';

@@ -3,7 +3,7 @@ import { buffer } from 'node:stream/consumers';
 import { gunzipSync } from 'node:zlib';
 import type { ApiClient } from '@muster/client';
 import { createPeers } from '@muster/control/common/peers';
-import { buildSelection } from '@muster/core/files';
+import { buildSelection } from '@muster/core/files/selection';
 import { until } from '../../../registry/src/testing/fixture.ts';
 import { TestBundle } from '../testing/bundle-replicas.ts';
 import { first, second, third, useKeepingCluster } from '../testing/keeping-cluster.ts';

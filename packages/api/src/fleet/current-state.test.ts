@@ -1,4 +1,5 @@
-import type { Assignment, UnitState } from '@muster/core';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { UnitState } from '@muster/core/model/unit-state';
 import { fleetCurrentState } from './current-state.ts';
 
 const unit = {

@@ -1,7 +1,7 @@
 import { currentHolderAssignments, isStateUpToDate } from '@muster/control/render/current-state';
 import type { UnitWithCopies } from '@muster/control/render/current-state';
-import { isDown } from '@muster/core';
-import type { DesiredState } from '@muster/core';
+import type { DesiredState } from '@muster/core/model/unit';
+import { isDown } from '@muster/core/status/activity';
 
 /**
  * Returns the `currentState` of fleet's API. It is `inactive` until a machine has reported the

@@ -1,8 +1,9 @@
 import { createHash } from 'node:crypto';
 import * as fc from 'fast-check';
 import type { StoredUnit } from '@muster/control/units/decide-unit-write';
-import { hashUnitFile, parseUnitFile } from '@muster/core';
-import type { DesiredState, UnitOption } from '@muster/core';
+import type { DesiredState } from '@muster/core/model/unit';
+import { hashUnitFile, parseUnitFile } from '@muster/core/unit-file/parser';
+import type { UnitOption } from '@muster/core/unit-file/parser';
 import { FleetError } from '../http/errors.ts';
 import { decideFleetPut, validateFleetPut } from './decide-put.ts';
 import { parseFleetPutBody } from './read-body.ts';

@@ -7,15 +7,12 @@ import type {
   ParsedUnitFileContent,
 } from '@muster/control/units/decide-unit-write';
 import { noPlacements } from '@muster/control/units/unit-placements';
-import {
-  checkUnitName,
-  desiredStates,
-  hashUnitFile,
-  parseUnitName,
-  reservedNameProblem,
-  serializeUnitFile,
-} from '@muster/core';
-import type { UnitFile, UnitWrite } from '@muster/core';
+import type { UnitWrite } from '@muster/core/interfaces/unit-registry';
+import { desiredStates } from '@muster/core/model/unit';
+import { hashUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
+import type { UnitFile } from '@muster/core/unit-file/parser';
+import { reservedNameProblem } from '@muster/core/unit-file/reserved-names';
+import { checkUnitName, parseUnitName } from '@muster/core/unit-file/unit-name';
 import { errorCodes } from '@muster/protocol/schemas/error-codes';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import { FleetError } from '../http/errors.ts';

@@ -1,4 +1,4 @@
-import { desiredStates } from '@muster/core';
+import { desiredStates } from '@muster/core/model/unit';
 
 const text = { type: 'string' } as const;
 const list = (item: string) => ({ type: 'array', items: { $ref: item } }) as const;

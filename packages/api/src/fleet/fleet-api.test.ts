@@ -1,4 +1,4 @@
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { ApiFixture, here, requestAt } from '../testing/fixture.ts';
 import type { Answer, Sent } from '../testing/fixture.ts';
 

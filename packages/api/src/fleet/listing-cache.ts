@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import type { Clock, Revision } from '@muster/core';
+import type { Revision } from '@muster/core/model/unit';
+import type { Clock } from '@muster/core/runtime/clock';
 import { listingIdLength } from './page-token.ts';
 import type { FleetListRow } from './rows.ts';
 

@@ -1,4 +1,4 @@
-import type { Revision } from '@muster/core';
+import type { Revision } from '@muster/core/model/unit';
 import { FleetError } from '../http/errors.ts';
 
 /** Identifies a row of a listing. `machine` is '' except in a listing of states. */

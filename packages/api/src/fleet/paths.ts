@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { tryOrNull } from '@muster/core';
+import { tryOrNull } from '@muster/core/runtime/errors';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import type { EndpointAccessRule } from '../http/permission.ts';
 

@@ -1,4 +1,4 @@
-import type { UnitOption } from '@muster/core';
+import type { UnitOption } from '@muster/core/unit-file/parser';
 import { undecodableBodyError } from './errors.ts';
 
 /** The body of a PUT request. Its values are not checked yet. */

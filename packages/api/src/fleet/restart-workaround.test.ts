@@ -1,4 +1,5 @@
-import type { DesiredState, Unit, UnitWrite } from '@muster/core';
+import type { UnitWrite } from '@muster/core/interfaces/unit-registry';
+import type { DesiredState, Unit } from '@muster/core/model/unit';
 import { FleetStopTracker } from './stop-tracker.ts';
 import { doesWriteStopUnit, fleetctlRestartWorkaround } from './restart-workaround.ts';
 import type {

@@ -1,4 +1,5 @@
-import type { DesiredState, Revision, Unit, UnitWrite } from '@muster/core';
+import type { UnitWrite } from '@muster/core/interfaces/unit-registry';
+import type { DesiredState, Revision, Unit } from '@muster/core/model/unit';
 
 /** Tracks a unit that a PUT request to this server has set from `launched` to `loaded`. */
 export interface TrackedFleetStop {

@@ -5,8 +5,11 @@ import {
   unitWithCopiesOfDetail,
 } from '@muster/control/render/current-state';
 import type { UnitWithCopies } from '@muster/control/render/current-state';
-import { unitFactsOf, tryParseUnitFile } from '@muster/core';
-import type { ClusterSnapshot, StoredUnitDetail, UnitState } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { StoredUnitDetail } from '@muster/core/interfaces/unit-registry';
+import type { UnitState } from '@muster/core/model/unit-state';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
+import { tryParseUnitFile } from '@muster/core/unit-file/parser';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import { fleetCurrentState } from './current-state.ts';
 import type { FleetRowKey } from './page-token.ts';

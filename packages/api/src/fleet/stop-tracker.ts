@@ -1,4 +1,5 @@
-import type { Clock, DesiredState, Revision } from '@muster/core';
+import type { DesiredState, Revision } from '@muster/core/model/unit';
+import type { Clock } from '@muster/core/runtime/clock';
 import { fleetctlRestartWorkaround } from './restart-workaround.ts';
 import type { FleetUnitReading, TrackedFleetStop } from './restart-workaround.ts';
 

@@ -1,6 +1,6 @@
 import { IncomingMessage } from 'node:http';
 import { Socket } from 'node:net';
-import type { AccessRole } from '@muster/core';
+import type { AccessRole } from '@muster/core/model/access';
 import { AuditLog } from './audit.ts';
 
 test('a flood of strangers is counted, and hides no other line', () => {

@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http';
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
 import type { Caller } from './caller.ts';
 
 const notes = new WeakMap<IncomingMessage, object>();

@@ -2,8 +2,9 @@ import { X509Certificate } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { accessRoles, generationFromSerial } from '@muster/core';
-import type { AccessRole, MachineRole, Origin } from '@muster/core';
+import { accessRoles, generationFromSerial } from '@muster/core/model/access';
+import type { AccessRole, MachineRole } from '@muster/core/model/access';
+import type { Origin } from '@muster/core/model/unit';
 
 /** The sender of a request. */
 export interface Caller {

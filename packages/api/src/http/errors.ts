@@ -1,5 +1,5 @@
 import { isErrorCode, RequestError } from '@muster/control/common/errors';
-import { MusterError } from '@muster/core';
+import { MusterError } from '@muster/core/runtime/errors';
 import { errorCodes } from '@muster/protocol/schemas/error-codes';
 import type { ErrorCode } from '@muster/protocol/schemas/error-codes';
 

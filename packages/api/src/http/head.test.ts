@@ -2,7 +2,7 @@ import { Agent, request } from 'node:http';
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { createPeers } from '@muster/control/common/peers';
-import type { UnitInspector } from '@muster/core';
+import type { UnitInspector } from '@muster/core/interfaces/inspector';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
 import { createApiRoutes } from '../operations.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';

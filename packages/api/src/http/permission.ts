@@ -1,5 +1,5 @@
 import { serversOnlyMessage } from '@muster/control/common/cluster-access';
-import type { AccessRole, MachineRole } from '@muster/core';
+import type { AccessRole, MachineRole } from '@muster/core/model/access';
 import type { Caller } from './caller.ts';
 
 /** Where a request names its project. `access/deployer-scopes.ts` has the check for each scope. */

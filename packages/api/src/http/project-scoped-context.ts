@@ -1,5 +1,5 @@
 import type { ControlContext } from '@muster/control/common/context';
-import { allProjects } from '@muster/core';
+import { allProjects } from '@muster/core/model/access';
 import type { HttpExchange } from './exchange.ts';
 
 type Readers = Pick<ControlContext, 'inspector' | 'confinedTo'>;

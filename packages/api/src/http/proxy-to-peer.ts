@@ -1,6 +1,6 @@
 import { findPeerApiUrl, getFromPeer } from '@muster/control/common/peers';
 import type { PeerContext } from '@muster/control/common/peers';
-import type { UnitRegistry } from '@muster/core';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
 import { alreadySent, sendStream } from './exchange.ts';
 import type { HttpExchange, Sent } from './exchange.ts';
 

@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { RequestError } from '@muster/control/common/errors';
-import { InvalidInputError, messageOf } from '@muster/core';
+import { InvalidInputError, messageOf } from '@muster/core/runtime/errors';
 import { ErrorWithHeaders } from './errors.ts';
 
 /**

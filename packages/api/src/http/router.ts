@@ -1,5 +1,5 @@
 import { RequestError } from '@muster/control/common/errors';
-import { InvalidInputError } from '@muster/core';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 import { quoted, shorten } from '@muster/protocol/schemas/quoted';
 import { ErrorWithHeaders } from './errors.ts';
 import type { HttpExchange } from './exchange.ts';

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { RequestError } from '@muster/control/common/errors';
-import { InvalidInputError } from '@muster/core';
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 import { sendStream } from './exchange.ts';
 import type { HttpExchange } from './exchange.ts';
 

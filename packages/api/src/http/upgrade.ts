@@ -9,7 +9,7 @@ import type { Server as HttpsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { ExecFrameChannel, execUpgradeHeader } from '@muster/client';
-import { InvalidInputError } from '@muster/core';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 import type { HttpExchange } from './exchange.ts';
 import { splitPathAndQuery } from './request-target.ts';
 

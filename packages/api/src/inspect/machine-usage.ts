@@ -1,5 +1,5 @@
 import type { ControlContext } from '@muster/control/common/context';
-import type { UnitUsage } from '@muster/core';
+import type { UnitUsage } from '@muster/core/interfaces/inspector';
 import type { MachineUsageBody } from '@muster/protocol';
 import type { HttpExchange } from '../http/exchange.ts';
 

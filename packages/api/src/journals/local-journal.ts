@@ -1,5 +1,5 @@
 import type { ControlContext } from '@muster/control/common/context';
-import { MusterError } from '@muster/core';
+import { MusterError } from '@muster/core/runtime/errors';
 import { splitLines } from '@muster/protocol';
 import { localJournalQuery } from '@muster/protocol/schemas/journal-schemas';
 import { jsonLines } from '../http/exchange.ts';

@@ -1,7 +1,8 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { ControlContext } from '@muster/control/common/context';
-import { InvalidInputError, MusterError } from '@muster/core';
-import type { Clock, ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Clock } from '@muster/core/runtime/clock';
+import { InvalidInputError, MusterError } from '@muster/core/runtime/errors';
 import type { JournalLine, MergedJournalRequest } from '@muster/protocol';
 import { jsonLines } from '../http/exchange.ts';
 import { JournalLineMerger } from './line-merger.ts';

@@ -3,8 +3,9 @@ import { projectOwnsUnitName, wasUnitOnMachine } from '@muster/control/access/de
 import { logsCoverUnit } from '@muster/control/access/log-readers';
 import { perServer } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
-import { allProjects } from '@muster/core';
-import type { Clock, ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { allProjects } from '@muster/core/model/access';
+import type { Clock } from '@muster/core/runtime/clock';
 import type { JournalPosition, MergedJournalRequest } from '@muster/protocol';
 import * as schemas from '@muster/protocol/schemas/journal-schemas';
 import { sendStream } from '../http/exchange.ts';

@@ -1,4 +1,5 @@
-import type { Placement, Unit } from '@muster/core';
+import type { Placement } from '@muster/core/model/assignment';
+import type { Unit } from '@muster/core/model/unit';
 import { journalSourceMachines, validateJournalSelection } from './sources.ts';
 
 const week = 7 * 24 * 3600_000;

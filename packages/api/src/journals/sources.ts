@@ -1,13 +1,10 @@
 import { RequestError } from '@muster/control/common/errors';
-import {
-  compileGlob,
-  InvalidInputError,
-  NotFoundError,
-  quadletUnitName,
-  surgeNameOf,
-  templateOf,
-} from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { quadletUnitName } from '@muster/core/quadlet/file-names';
+import { InvalidInputError, NotFoundError } from '@muster/core/runtime/errors';
+import { compileGlob } from '@muster/core/text/glob';
+import { surgeNameOf } from '@muster/core/unit-file/surge-name';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import type { MergedJournalRequest } from '@muster/protocol';
 import { quoted } from '@muster/protocol/schemas/quoted';
 

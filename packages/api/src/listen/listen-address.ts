@@ -1,4 +1,4 @@
-import { InvalidInputError } from '@muster/core';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 
 export type ListenAddress =
   | { readonly type: 'unix'; readonly path: string }

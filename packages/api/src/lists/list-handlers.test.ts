@@ -1,4 +1,5 @@
-import type { Clock, UnitRegistry } from '@muster/core';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import type { Clock } from '@muster/core/runtime/clock';
 import { listRowKeyFunctions } from '@muster/protocol';
 import type { HttpExchange } from '../http/exchange.ts';
 import { incrementalListHandler } from './list-handlers.ts';

@@ -1,8 +1,8 @@
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import type { ControlContext } from '@muster/control/common/context';
-import { getOrCreate } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { ErrorCode } from '@muster/protocol/schemas/error-codes';
 import { listFreshnessQuery } from '@muster/protocol/schemas/queries';
 import { sendJsonText, toJsonBuffer } from '../http/exchange.ts';

@@ -1,8 +1,9 @@
 import type { ControlContext } from '@muster/control/common/context';
 import { viewCatchUpTimeoutMs } from '@muster/control/common/retry';
 import { waitForView } from '@muster/control/common/wait-for-view';
-import { tryOrNull } from '@muster/core';
-import type { ClusterSnapshot, DisplayView, Identity } from '@muster/core';
+import type { ClusterSnapshot, DisplayView } from '@muster/core/interfaces/cluster-view';
+import type { Identity } from '@muster/core/model/access';
+import { tryOrNull } from '@muster/core/runtime/errors';
 import { longPollTimeoutMs } from '@muster/protocol';
 import type { HttpExchange } from '../http/exchange.ts';
 import { readRevisionQuery } from '../v1/read-request.ts';

@@ -1,6 +1,6 @@
 import type { ControlContext, LocalEtcdStatusApi } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
-import type { LocalEtcdReport } from '@muster/core/recovery';
+import type { LocalEtcdReport } from '@muster/core/recovery/notice';
 import { signedRestoreNotice } from '@muster/protocol/schemas/store-schemas';
 import { addAuditFields } from '../http/audit.ts';
 import { readValidJson } from '../v1/check-body.ts';

@@ -25,7 +25,7 @@ import {
 } from '@muster/control/render/drain';
 import { renderLeftData } from '@muster/control/render/left-data';
 import { renderMachines } from '@muster/control/render/render';
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { listRowKeyFunctions } from '@muster/protocol';
 import type { CordonRequest, MachinesBody, MetadataBody } from '@muster/protocol';
 import {

@@ -1,11 +1,10 @@
-import {
-  healthCheckNote,
-  hostsFileLines,
-  buildHostNameTable,
-  unitDnsNames,
-  parseUnitName,
-} from '@muster/core';
-import type { Address, ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Address } from '@muster/core/model/address';
+import { hostsFileLines } from '@muster/core/names/hosts-lines';
+import { buildHostNameTable } from '@muster/core/names/name-table';
+import { unitDnsNames } from '@muster/core/options/network-name';
+import { healthCheckNote } from '@muster/core/status/failure-phrases';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import type { DnsNamesBody, PrometheusTargetsBody } from '@muster/protocol';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import { toJsonBuffer } from '../http/exchange.ts';

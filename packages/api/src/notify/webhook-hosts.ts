@@ -1,5 +1,6 @@
-import { InvalidInputError, webhookServiceOf } from '@muster/core';
-import type { NotifySettings } from '@muster/core';
+import { webhookServiceOf } from '@muster/core/model/notify';
+import type { NotifySettings } from '@muster/core/model/notify';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 import type { AlertSettingsPatch } from '@muster/protocol';
 
 /**

@@ -1,4 +1,4 @@
-import { missingSetupOf } from '@muster/core';
+import { missingSetupOf } from '@muster/core/status/checklist';
 import type { ClusterProblemsBody } from '@muster/protocol';
 import { idOf, MadeUpCluster } from '../testing/made-up-cluster.ts';
 import { RoutedCluster } from '../testing/routed-cluster.ts';

@@ -1,4 +1,4 @@
-import type { AccessRole } from '@muster/core';
+import type { AccessRole } from '@muster/core/model/access';
 import { createKey } from '@muster/trust';
 import { joinCluster } from '../../../client/src/join-cluster.ts';
 import { until } from '../testing/process-runner.ts';

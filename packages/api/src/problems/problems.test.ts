@@ -1,6 +1,6 @@
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { StateReport } from '@muster/core';
+import type { StateReport } from '@muster/core/interfaces/agent-registry';
 import type { ClusterProblemsBody } from '@muster/protocol';
 import { until } from '../../../registry/src/testing/fixture.ts';
 import { idOf, MadeUpCluster } from '../testing/made-up-cluster.ts';

@@ -1,6 +1,8 @@
-import { hashUnitFile, parseUnitFile, recordVersion } from '@muster/core';
-import type { DataOperation } from '@muster/core';
-import type { SurveyedServer, ServerHealth } from '@muster/core/recovery';
+import type { DataOperation } from '@muster/core/model/data-operation';
+import { recordVersion } from '@muster/core/model/releases';
+import type { ServerHealth } from '@muster/core/recovery/server-health';
+import type { SurveyedServer } from '@muster/core/recovery/servers';
+import { hashUnitFile, parseUnitFile } from '@muster/core/unit-file/parser';
 import type { ClusterProblemsBody } from '@muster/protocol';
 import { findDownServers } from '../../../core/src/status/server-problems.ts';
 import {

@@ -1,7 +1,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { setCredential, undoCredential } from '@muster/control/credentials/write-credential';
 import { setLimits } from '@muster/control/limits/write-limits';
-import { VirtualClock } from '@muster/core/testing';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { ApiFixture } from '../testing/fixture.ts';
 
 let fixture: ApiFixture;

@@ -16,7 +16,7 @@ import {
 import { recordAttempt, renderAttemptLog } from '@muster/control/projects/write-attempt';
 import { recordProjectSource, removeProjectSource } from '@muster/control/projects/write-source';
 import { withSystemdWarnings } from '@muster/control/units/lint-units';
-import { InvalidInputError } from '@muster/core';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 import { attemptRequest } from '@muster/protocol/schemas/attempt-schemas';
 import * as schemas from '@muster/protocol/schemas/project-schemas';
 import { sendJson } from '../http/exchange.ts';

@@ -1,4 +1,4 @@
-import { recordVersion } from '@muster/core';
+import { recordVersion } from '@muster/core/model/releases';
 import { apiOperations } from '../operations.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';

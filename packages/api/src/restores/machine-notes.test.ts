@@ -1,8 +1,8 @@
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { setCredential } from '@muster/control/credentials/write-credential';
-import { recordVersion } from '@muster/core';
-import type { MachineNotes } from '@muster/core/recovery';
+import type { MachineNotes } from '@muster/core/model/machine-notes';
+import { recordVersion } from '@muster/core/model/releases';
 import { ApiFixture, here } from '../testing/fixture.ts';
 
 const [other, gone] = ['b'.repeat(32), 'c'.repeat(32)];

@@ -3,22 +3,14 @@ import type { ControlContext, WriteContext } from '@muster/control/common/contex
 import { RequestError } from '@muster/control/common/errors';
 import { retryWithSnapshot } from '@muster/control/common/retry';
 import { setCredential } from '@muster/control/credentials/write-credential';
-import { shortList } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
-import {
-  isKeptCopyReleased,
-  isRestorePending,
-  jobsWithForgottenRun,
-  keptCopiesOf,
-  keptCredentials,
-  newerPinNotes,
-  noteAgainstPin,
-  previewRestoreAcceptance,
-  startsAfterAcceptance,
-  unrestoredMachineAddresses,
-  twoClustersRemedy,
-} from '@muster/core/recovery';
-import type { KeptUnitRelocation } from '@muster/core/recovery';
+import { previewRestoreAcceptance, startsAfterAcceptance } from '@muster/core/acceptance/preview';
+import type { KeptUnitRelocation } from '@muster/core/acceptance/preview';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { isRestorePending } from '@muster/core/recovery/restore';
+import { isKeptCopyReleased, keptCopiesOf } from '@muster/core/status/kept-copies';
+import { jobsWithForgottenRun, keptCredentials, newerPinNotes, noteAgainstPin } from '@muster/core/status/noted-records';
+import { unrestoredMachineAddresses, twoClustersRemedy } from '@muster/core/status/restore-problems';
+import { shortList } from '@muster/core/text/first-few';
 import { pickDefined } from '@muster/protocol';
 import type {
   AcceptRestoreRequest,

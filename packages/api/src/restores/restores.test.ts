@@ -1,6 +1,6 @@
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { recordVersion } from '@muster/core';
+import { recordVersion } from '@muster/core/model/releases';
 import type { RestoreStatusBody } from '@muster/protocol';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import { KeptCopies } from '../testing/kept-copies.ts';

@@ -3,7 +3,7 @@ import { retryAttempt } from '@muster/control/projects/write-attempt';
 import { renderFailedChanges } from '@muster/control/rolling-updates/change-notes';
 import type { ChangeRetryTarget } from '@muster/control/rolling-updates/plan-retry';
 import { retryFailedChange } from '@muster/control/rolling-updates/retry-change';
-import { fallbackOnError, NotFoundError } from '@muster/core';
+import { fallbackOnError, NotFoundError } from '@muster/core/runtime/errors';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { writeContextOf } from '../http/write-context.ts';

@@ -1,7 +1,8 @@
 import { ApiError } from '@muster/client';
 import type { RemoteRun, ExecFrameChannel } from '@muster/client';
 import type { RemoteRunStarter } from '@muster/control/runs/reach-runner';
-import { InvalidInputError, messageOf, ExecRefusedError } from '@muster/core';
+import { ExecRefusedError } from '@muster/core/interfaces/exec';
+import { InvalidInputError, messageOf } from '@muster/core/runtime/errors';
 import { execStartRequest, terminalSize } from '@muster/protocol/schemas/run-schemas';
 import { httpStatusOfError } from '../http/errors.ts';
 import { parseJson } from '../http/request-body.ts';

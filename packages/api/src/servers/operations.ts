@@ -1,8 +1,8 @@
 import { serversOnlyMessage } from '@muster/control/common/cluster-access';
 import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
-import { quorumStatusOf } from '@muster/core/recovery';
-import type { EtcdMaintenanceDecision } from '@muster/core/recovery';
+import { quorumStatusOf } from '@muster/core/recovery/servers';
+import type { EtcdMaintenanceDecision } from '@muster/core/status/maintenance-turn';
 import type { EtcdMaintenanceBody } from '@muster/protocol';
 import { addAuditFields } from '../http/audit.ts';
 import { sendJson } from '../http/exchange.ts';

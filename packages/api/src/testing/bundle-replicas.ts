@@ -3,14 +3,12 @@ import { rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { ApiClient } from '@muster/client';
-import { makeManifest, selectedFiles } from '@muster/core/files';
-import type {
-  Digest,
-  BundleContentStream,
-  Manifest,
-  FileSelection,
-  BundleStore,
-} from '@muster/core/files';
+import { makeManifest } from '@muster/core/files/manifest';
+import type { Manifest } from '@muster/core/files/manifest';
+import { selectedFiles } from '@muster/core/files/selection';
+import type { FileSelection } from '@muster/core/files/selection';
+import type { BundleContentStream, BundleStore } from '@muster/core/interfaces/bundle-store';
+import type { Digest } from '@muster/core/model/bundle';
 import type { BundleStoredBody } from '@muster/protocol';
 import { openBundleStore, gzipFileStream } from '../../../files/src/index.ts';
 import { silentLog } from '../../../registry/src/fake-registry.ts';

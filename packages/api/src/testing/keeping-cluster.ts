@@ -1,6 +1,7 @@
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { Clock, Machine } from '@muster/core';
+import type { Machine } from '@muster/core/model/machine';
+import type { Clock } from '@muster/core/runtime/clock';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
 import type { ApiServerOptions } from '../server.ts';
 import { ApiFixture, here } from './fixture.ts';

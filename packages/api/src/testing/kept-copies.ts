@@ -1,5 +1,5 @@
-import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
-import type { KeptUnitFile } from '@muster/core/recovery';
+import type { KeptUnitFile } from '@muster/core/recovery/kept';
+import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
 import type { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 

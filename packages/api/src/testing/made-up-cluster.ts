@@ -1,15 +1,14 @@
 import { createHash } from 'node:crypto';
 import { EventEmitter, on } from 'node:events';
-import { hashUnitFile, parseUnitFile, recordVersion } from '@muster/core';
-import type {
-  Assignment,
-  UnitInspector,
-  Machine,
-  MaintenanceTask,
-  StateReport,
-  UsageHistorySource,
-} from '@muster/core';
-import type { LocalTraffic, RouteTraffic } from '@muster/core/routes';
+import type { StateReport } from '@muster/core/interfaces/agent-registry';
+import type { UnitInspector } from '@muster/core/interfaces/inspector';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Machine } from '@muster/core/model/machine';
+import type { MaintenanceTask } from '@muster/core/model/maintenance';
+import { recordVersion } from '@muster/core/model/releases';
+import type { LocalTraffic, RouteTraffic } from '@muster/core/model/traffic';
+import type { UsageHistorySource } from '@muster/core/model/usage-history';
+import { hashUnitFile, parseUnitFile } from '@muster/core/unit-file/parser';
 import { ApiFixture, here } from './fixture.ts';
 import { countersOf } from '../../../core/src/testing/counters.ts';
 import {

@@ -1,8 +1,8 @@
 import { spawn } from 'node:child_process';
 import { constants } from 'node:os';
 import { PassThrough } from 'node:stream';
-import { ExecRefusedError } from '@muster/core';
-import type { ExecHandle, ExecRunner, ExecRequest, ExecResult } from '@muster/core';
+import { ExecRefusedError } from '@muster/core/interfaces/exec';
+import type { ExecHandle, ExecRunner, ExecRequest, ExecResult } from '@muster/core/interfaces/exec';
 
 /** This runner starts child processes instead of units. A unit's own command is `grep -q alarm`. */
 export class ProcessRunner implements ExecRunner {

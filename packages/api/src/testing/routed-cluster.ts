@@ -1,5 +1,6 @@
-import type { Address, ClusterSnapshot } from '@muster/core';
-import type { ProxyReport, RouteCertificate, RouteHost } from '@muster/core/routes';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Address } from '@muster/core/model/address';
+import type { ProxyReport, RouteCertificate, RouteHost } from '@muster/core/model/route';
 import { encodeAddress, encodeCredential } from '../../../registry/src/records/discovery-codec.ts';
 import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
 import { encodeRouteHost } from '../../../registry/src/records/route-codec.ts';

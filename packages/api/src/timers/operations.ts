@@ -1,12 +1,12 @@
-import {
-  formatUnitFailure,
-  hasTimerRunFailed,
-  parseUnitName,
-  unitFactsIn,
-  mergeTimerHistory,
-  holderAssignmentsOf,
-} from '@muster/core';
-import type { ClusterSnapshot, TimerJobRun, Unit } from '@muster/core';
+import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { formatUnitFailure } from '@muster/core/model/exit-status';
+import { hasTimerRunFailed } from '@muster/core/model/timer';
+import type { TimerJobRun } from '@muster/core/model/timer';
+import type { Unit } from '@muster/core/model/unit';
+import { mergeTimerHistory } from '@muster/core/unit-facts/timer-history';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import type { TimersBody } from '@muster/protocol';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import { defineOperations } from '../v1/define-operations.ts';

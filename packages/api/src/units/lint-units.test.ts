@@ -1,5 +1,5 @@
 import { createApiClient } from '@muster/client';
-import type { UnitLinter } from '@muster/core';
+import type { UnitLinter } from '@muster/core/interfaces/unit-linter';
 import { ApiFixture } from '../testing/fixture.ts';
 
 const linted: string[][] = [];

@@ -9,7 +9,7 @@ import { restoreHoldField } from '@muster/control/units/held-requests';
 import { writeAndLintUnits } from '@muster/control/units/lint-units';
 import { waitForUnits } from '@muster/control/units/wait';
 import { writeUnits } from '@muster/control/units/write-units';
-import { NotFoundError } from '@muster/core';
+import { NotFoundError } from '@muster/core/runtime/errors';
 import { listRowKeyFunctions } from '@muster/protocol';
 import type {
   UnitStatesBody,

@@ -6,7 +6,7 @@ import { writeUpdateGroup } from '@muster/control/updates/write-group';
 import { actOnPackageRollout } from '@muster/control/updates/write-packages';
 import { previewReboot, requestReboot } from '@muster/control/updates/write-reboot';
 import { writePackageSkips } from '@muster/control/updates/write-skips';
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { listFreshnessQuery, rebootQuery } from '@muster/protocol/schemas/queries';
 import { drainRequest } from '@muster/protocol/schemas/requests';
 import * as schemas from '@muster/protocol/schemas/update-schemas';

@@ -1,6 +1,6 @@
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { PackageReport } from '@muster/core';
+import type { PackageReport } from '@muster/core/model/package-updates';
 import { idOf, MadeUpCluster } from '../testing/made-up-cluster.ts';
 
 const dayMs = 86_400_000;

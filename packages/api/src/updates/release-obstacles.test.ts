@@ -1,5 +1,5 @@
-import { recordVersion } from '@muster/core';
-import type { MachineOsStatus } from '@muster/core';
+import { recordVersion } from '@muster/core/model/releases';
+import type { MachineOsStatus } from '@muster/core/model/update';
 import { TestBundle } from '../testing/bundle-replicas.ts';
 import { first, second, third, useKeepingCluster } from '../testing/keeping-cluster.ts';
 

@@ -1,4 +1,4 @@
-import type { UsageHistorySource, UsageSeries } from '@muster/core';
+import type { UsageHistorySource, UsageSeries } from '@muster/core/model/usage-history';
 import { ApiFixture, requestAt } from '../testing/fixture.ts';
 import { firstId, statusAt, TrustedCluster } from '../testing/trusted-cluster.ts';
 

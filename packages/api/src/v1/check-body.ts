@@ -2,7 +2,7 @@ import type { TObject, TSchema } from '@sinclair/typebox';
 import { Errors, ValueErrorType } from '@sinclair/typebox/errors';
 import type { ValueError } from '@sinclair/typebox/errors';
 import { matchesSchema } from '@muster/control/common/matches-schema';
-import { fallbackOnError, InvalidInputError } from '@muster/core';
+import { fallbackOnError, InvalidInputError } from '@muster/core/runtime/errors';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import type { BodyOf, ValidationMessages } from '@muster/protocol/schemas/schema';
 import type { HttpExchange } from '../http/exchange.ts';

@@ -1,6 +1,6 @@
 import type { TObject, TSchema } from '@sinclair/typebox';
 import type { ControlContext } from '@muster/control/common/context';
-import { groupBy } from '@muster/core';
+import { groupBy } from '@muster/core/runtime/group-by';
 import { identityName, tokenId } from '@muster/protocol/schemas/access-schemas';
 import { bundleDigest } from '@muster/protocol/schemas/bundle-schemas';
 import { credentialName } from '@muster/protocol/schemas/discovery-schemas';

@@ -1,5 +1,5 @@
 import * as fc from 'fast-check';
-import { InvalidInputError } from '@muster/core';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 import { schedulerPolicyPatch } from '@muster/protocol/schemas/policy-schemas';
 import { rebalanceRequest } from '@muster/protocol/schemas/requests';
 import { validateBody } from './check-body.ts';

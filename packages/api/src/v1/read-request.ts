@@ -1,6 +1,8 @@
 import { matchesSchema } from '@muster/control/common/matches-schema';
-import { InvalidInputError, reservedNameProblem, unique } from '@muster/core';
-import type { JournalQuery } from '@muster/core';
+import type { JournalQuery } from '@muster/core/interfaces/inspector';
+import { unique } from '@muster/core/options/option-values';
+import { InvalidInputError } from '@muster/core/runtime/errors';
+import { reservedNameProblem } from '@muster/core/unit-file/reserved-names';
 import type { UnitsDryRunRequest, UnitWriteRequest, WaitRequest } from '@muster/protocol';
 import { projectName } from '@muster/protocol/schemas/project-schemas';
 import { journalQuery, incrementalListQuery } from '@muster/protocol/schemas/queries';

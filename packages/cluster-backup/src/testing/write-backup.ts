@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
-import { selectedFiles } from '@muster/core/files';
-import type { Manifest } from '@muster/core/files';
+import type { Manifest } from '@muster/core/files/manifest';
+import { selectedFiles } from '@muster/core/files/selection';
 import { gzipFileStream } from '@muster/files';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { createBackupEncryption, packBackup } from '../index.ts';

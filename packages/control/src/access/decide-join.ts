@@ -1,6 +1,8 @@
 import { isIP } from 'node:net';
-import { ConflictError, InvalidInputError, isLongLivedToken } from '@muster/core';
-import type { Identity, Machine, JoinToken } from '@muster/core';
+import type { Identity, JoinToken } from '@muster/core/model/access';
+import type { Machine } from '@muster/core/model/machine';
+import { ConflictError, InvalidInputError } from '@muster/core/runtime/errors';
+import { isLongLivedToken } from '@muster/core/status/expiry-problems';
 import type { JoinRequest } from '@muster/protocol';
 import {
   assertOneRolePerName,

@@ -1,14 +1,11 @@
-import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
-import {
-  builderProjectOf,
-  confinedBackupProjectOf,
-  confinedBuilderProjectOf,
-  confinedProjectOf,
-  readConfinedMark,
-  previewsInPool,
-  withPreviewLimits,
-} from '@muster/core/confinement';
-import { bundlesNamedIn } from '@muster/core/files';
+import { confinedBackupProjectOf } from '@muster/core/confinement/backup-mark';
+import { readConfinedMark } from '@muster/core/confinement/mark';
+import { confinedProjectOf } from '@muster/core/confinement/ownership';
+import { bundlesNamedIn } from '@muster/core/files/bundle-lines';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import { builderProjectOf, confinedBuilderProjectOf } from '@muster/core/projects/builder-unit';
+import { previewsInPool, withPreviewLimits } from '@muster/core/projects/previews';
 import { RequestError } from '../common/errors.ts';
 import { viewCatchUpTimeoutMs } from '../common/retry.ts';
 

@@ -1,5 +1,5 @@
-import { formatBytes } from '@muster/core';
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
+import { formatBytes } from '@muster/core/text/quantities';
 import { perServer } from '../common/context.ts';
 import type { ProjectByteBudget } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';

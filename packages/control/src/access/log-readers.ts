@@ -1,5 +1,6 @@
-import { allProjects, NotFoundError } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { allProjects } from '@muster/core/model/access';
+import { NotFoundError } from '@muster/core/runtime/errors';
 import { RequestError } from '../common/errors.ts';
 import { wasUnitOnMachine } from './deployer-rights.ts';
 

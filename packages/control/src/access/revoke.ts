@@ -1,5 +1,8 @@
-import { ConflictError, isMachineRole } from '@muster/core';
-import type { AccessRegistry, Identity, Origin } from '@muster/core';
+import type { AccessRegistry } from '@muster/core/interfaces/access';
+import { isMachineRole } from '@muster/core/model/access';
+import type { Identity } from '@muster/core/model/access';
+import type { Origin } from '@muster/core/model/unit';
+import { ConflictError } from '@muster/core/runtime/errors';
 import { etcdUserOf } from '@muster/trust';
 import type { ClusterAuthServices, RevocationCause } from '../common/cluster-access.ts';
 import { retryOnConflict } from '../common/retry.ts';

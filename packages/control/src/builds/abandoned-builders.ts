@@ -1,6 +1,9 @@
-import { ReconcileLoop, warnOnce } from '@muster/core';
-import type { ClockAndLog, ClusterSnapshot, ClusterView, UnitRegistry } from '@muster/core';
-import { builderProjectOf, maxBuilderLoadMs } from '@muster/core/confinement';
+import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import { builderProjectOf, maxBuilderLoadMs } from '@muster/core/projects/builder-unit';
+import { warnOnce } from '@muster/core/runtime/log';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import { destroyUnits } from '../units/destroy-units.ts';
 
 /** The driver of a build starts its run and destroys the builder as soon as the machine has loaded it. */

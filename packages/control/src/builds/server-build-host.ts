@@ -1,6 +1,8 @@
 import type { BuilderHost, BuildReporter } from '@muster/builds/run-builder';
 import type { BuildHost } from '@muster/builds/run-build';
-import { CommandFailedError, escapeControls, fallbackOnError, NotFoundError } from '@muster/core';
+import { CommandFailedError } from '@muster/core/runtime/command-errors';
+import { fallbackOnError, NotFoundError } from '@muster/core/runtime/errors';
+import { escapeControls } from '@muster/core/text/printable';
 import type { BuildCaller } from '@muster/protocol';
 import type { ControlContext } from '../common/context.ts';
 import { isRefusal } from '../common/errors.ts';

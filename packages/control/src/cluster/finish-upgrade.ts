@@ -1,12 +1,11 @@
-import {
-  isUpgraded,
-  ReconcileLoop,
-  storeFormat,
-  upgradeObstacles,
-  upgradeWaitsFor,
-  warnOnce,
-} from '@muster/core';
-import type { ClockAndLog, ClusterView, Identity, Leader } from '@muster/core';
+import type { ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { Identity } from '@muster/core/model/access';
+import type { Leader } from '@muster/core/model/cluster';
+import { isUpgraded, storeFormat } from '@muster/core/model/releases';
+import { warnOnce } from '@muster/core/runtime/log';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
+import { upgradeObstacles, upgradeWaitsFor } from '@muster/core/status/upgrade';
 import type { UpgradeFinishedBody } from '@muster/protocol';
 import type { ControlContext, WriteContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';

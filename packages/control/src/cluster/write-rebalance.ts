@@ -1,4 +1,4 @@
-import type { Rebalance } from '@muster/core';
+import type { Rebalance } from '@muster/core/model/move';
 import type { RebalanceBegunBody, RebalanceRequest, RebalanceStoppedBody } from '@muster/protocol';
 import type { PlanningWriteContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';

@@ -1,4 +1,5 @@
-import type { AccessRegistry, Identity, MachineRole } from '@muster/core';
+import type { AccessRegistry } from '@muster/core/interfaces/access';
+import type { Identity, MachineRole } from '@muster/core/model/access';
 import type { JoiningMachine } from '@muster/protocol';
 import { serverUrl } from '@muster/trust';
 

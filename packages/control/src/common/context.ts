@@ -1,31 +1,25 @@
-import { getOrCreate } from '@muster/core';
-import type {
-  Identity,
-  Clock,
-  EtcdMemberProber,
-  ExecRunner,
-  ImageInspector,
-  Log,
-  Machine,
-  Origin,
-  PlacementExplainer,
-  UnitInspector,
-  UnitLinter,
-  UnitRegistry,
-  UsageHistorySource,
-  UsageSample,
-} from '@muster/core';
-import type { ServedBundles } from '@muster/core/files';
-import type {
-  EtcdMaintenanceDecision,
-  KeptUnitFileStore,
-  LocalEtcdReport,
-  ResticVariables,
-  RestoreNoticeOutcome,
-  ServerSurvey,
-  SignedRestoreNotice,
-} from '@muster/core/recovery';
-import type { LocalTraffic } from '@muster/core/routes';
+import type { ResticVariables } from '@muster/core/data/restic-env';
+import type { ServedBundles } from '@muster/core/interfaces/bundle-store';
+import type { ImageInspector } from '@muster/core/interfaces/containers';
+import type { EtcdMemberProber } from '@muster/core/interfaces/etcd-members';
+import type { ExecRunner } from '@muster/core/interfaces/exec';
+import type { PlacementExplainer } from '@muster/core/interfaces/explainer';
+import type { UnitInspector } from '@muster/core/interfaces/inspector';
+import type { UnitLinter } from '@muster/core/interfaces/unit-linter';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import type { Identity } from '@muster/core/model/access';
+import type { Machine } from '@muster/core/model/machine';
+import type { LocalTraffic } from '@muster/core/model/traffic';
+import type { Origin } from '@muster/core/model/unit';
+import type { UsageSample } from '@muster/core/model/usage';
+import type { UsageHistorySource } from '@muster/core/model/usage-history';
+import type { KeptUnitFileStore } from '@muster/core/recovery/kept';
+import type { LocalEtcdReport, RestoreNoticeOutcome, SignedRestoreNotice } from '@muster/core/recovery/notice';
+import type { ServerSurvey } from '@muster/core/recovery/servers';
+import type { Clock } from '@muster/core/runtime/clock';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import type { Log } from '@muster/core/runtime/log';
+import type { EtcdMaintenanceDecision } from '@muster/core/status/maintenance-turn';
 import type {
   AlertTestResultBody,
   DiskFreedBody,

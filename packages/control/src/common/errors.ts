@@ -1,4 +1,4 @@
-import { MusterError } from '@muster/core';
+import { MusterError } from '@muster/core/runtime/errors';
 import { errorCodes } from '@muster/protocol/schemas/error-codes';
 import type { ErrorCode } from '@muster/protocol/schemas/error-codes';
 

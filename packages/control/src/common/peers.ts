@@ -4,14 +4,13 @@ import { checkServerIdentity, createSecureContext } from 'node:tls';
 import type { SecureContext } from 'node:tls';
 import { createApiClient, UnreachableError } from '@muster/client';
 import type { ApiClient, ClientTls } from '@muster/client';
-import { generationFromSerial, messageOf, getOrCreate } from '@muster/core';
-import type {
-  AccessRegistry,
-  IdentityView,
-  Machine,
-  MachineRole,
-  UnitRegistry,
-} from '@muster/core';
+import type { AccessRegistry, IdentityView } from '@muster/core/interfaces/access';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import { generationFromSerial } from '@muster/core/model/access';
+import type { MachineRole } from '@muster/core/model/access';
+import type { Machine } from '@muster/core/model/machine';
+import { messageOf } from '@muster/core/runtime/errors';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { shorten } from '@muster/protocol/schemas/quoted';
 import { machineDnsName } from '@muster/trust';
 import { serversOnlyMessage } from './cluster-access.ts';

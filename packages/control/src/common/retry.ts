@@ -1,4 +1,4 @@
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { WriteContext } from './context.ts';
 import { RequestError } from './errors.ts';
 

@@ -1,5 +1,6 @@
-import { linkSignals } from '@muster/core';
-import type { Clock, ClusterView } from '@muster/core';
+import type { ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { Clock } from '@muster/core/runtime/clock';
+import { linkSignals } from '@muster/core/runtime/signals';
 
 /** Resolves when `isDone` holds, which is checked at each change, or after `timeoutMs` or an abort. */
 export async function waitForView(

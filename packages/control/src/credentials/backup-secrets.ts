@@ -1,21 +1,15 @@
-import {
-  backupSecretIn,
-  backupSecretOf,
-  backupUnitsOf,
-  ConflictError,
-  currentFileOf,
-  lastOption,
-  unitsWithBackup,
-} from '@muster/core';
-import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
-import { allProjectLimits, owningProjectOf } from '@muster/core/confinement';
-import {
-  backupSecretAuthor,
-  formatResticEnv,
-  isGeneratedBackupSecret,
-  projectBackupVariables,
-} from '@muster/core/recovery';
-import type { ResticVariables } from '@muster/core/recovery';
+import { owningProjectOf } from '@muster/core/confinement/ownership';
+import { allProjectLimits } from '@muster/core/confinement/project-limits';
+import { backupSecretIn, backupSecretOf, unitsWithBackup } from '@muster/core/data/backup-job';
+import { backupUnitsOf } from '@muster/core/data/backup-names';
+import { backupSecretAuthor, isGeneratedBackupSecret, projectBackupVariables } from '@muster/core/data/backup-secret';
+import { currentFileOf } from '@muster/core/data/directories';
+import { formatResticEnv } from '@muster/core/data/restic-env';
+import type { ResticVariables } from '@muster/core/data/restic-env';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import { ConflictError } from '@muster/core/runtime/errors';
+import { lastOption } from '@muster/core/unit-file/parser';
 import { RequestError } from '../common/errors.ts';
 import { retryOnConflict } from '../common/retry.ts';
 

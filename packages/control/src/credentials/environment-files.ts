@@ -1,15 +1,13 @@
-import {
-  checkEnvironmentFile,
-  encryptionToolOf,
-  environmentFileCredentials,
-  getOrCreate,
-  messageOf,
-  podmanFlagsVariable,
-  shortList,
-  tryParseUnitFile,
-  variableNamesIn,
-} from '@muster/core';
-import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import { podmanFlagsVariable, variableNamesIn } from '@muster/core/projects/project-variables';
+import { messageOf } from '@muster/core/runtime/errors';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { shortList } from '@muster/core/text/first-few';
+import { encryptionToolOf } from '@muster/core/unit-file/encrypted-variables';
+import { checkEnvironmentFile } from '@muster/core/unit-file/environment-file';
+import { environmentFileCredentials } from '@muster/core/unit-file/named-credentials';
+import { tryParseUnitFile } from '@muster/core/unit-file/parser';
 import { RequestError } from '../common/errors.ts';
 import { filesUsingCredential } from './credential-uses.ts';
 

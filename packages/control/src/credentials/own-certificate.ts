@@ -1,8 +1,8 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import type { KeyObject } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
-import { succeeds, tryOrNull } from '@muster/core';
-import type { RouteCertificate } from '@muster/core/routes';
+import type { RouteCertificate } from '@muster/core/model/route';
+import { succeeds, tryOrNull } from '@muster/core/runtime/errors';
 
 const maxCertificates = 20;
 /** The OpenSSL security level of Debian, and so of the HAProxy that has to load the certificate. */

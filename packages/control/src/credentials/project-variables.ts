@@ -1,18 +1,6 @@
-import {
-  ConflictError,
-  fallbackOnError,
-  InvalidInputError,
-  maxProjectVariables,
-  mergeVariables,
-  NotFoundError,
-  pointsToLocalMachine,
-  templateVariables,
-  variableNamesIn,
-  variableNeedsQuotes,
-  variablesFingerprint,
-  variablesSecretOf,
-} from '@muster/core';
-import type { UnitRegistry } from '@muster/core';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import { maxProjectVariables, mergeVariables, pointsToLocalMachine, templateVariables, variableNamesIn, variableNeedsQuotes, variablesFingerprint, variablesSecretOf } from '@muster/core/projects/project-variables';
+import { ConflictError, fallbackOnError, InvalidInputError, NotFoundError } from '@muster/core/runtime/errors';
 import type { VariablesBody, VariablesPatch, VariablesWrittenBody } from '@muster/protocol';
 import type { ProjectByteBudget, WriteContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';

@@ -1,14 +1,12 @@
-import { InvalidInputError } from '@muster/core';
-import type { ClusterSnapshot, CredentialWrite } from '@muster/core';
-import {
-  acmeAccountCredential,
-  hostOfDirectives,
-  parseExternalAccount,
-  parsePasswordFile,
-  proxyCredentialPrefixes,
-  routeHostProblem,
-  routePasswordCredentials,
-} from '@muster/core/routes';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { CredentialWrite } from '@muster/core/interfaces/discovery';
+import { acmeAccountCredential, proxyCredentialPrefixes } from '@muster/core/model/credential';
+import { routeHostProblem } from '@muster/core/model/route';
+import { parseExternalAccount } from '@muster/core/routes/external-account';
+import { parsePasswordFile } from '@muster/core/routes/password-file';
+import { hostOfDirectives } from '@muster/core/routes/proxy-credentials';
+import { routePasswordCredentials } from '@muster/core/routes/route-settings';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 import { parseKeyAndCertChain } from './own-certificate.ts';
 
 type Content = Pick<CredentialWrite, 'value' | 'certificate'>;

@@ -1,28 +1,17 @@
-import {
-  processActivityOf,
-  healthCheckNote,
-  conditionOf,
-  describeFailedOutcome,
-  unitFailureReason,
-  failureStatusText,
-  isActive,
-  isDown,
-  isHolder,
-  isOnceJobDone,
-  isServing,
-  outcomeOf,
-  credentialRestartRevision,
-  unitFactsIn,
-} from '@muster/core';
-import type {
-  Assignment,
-  ClusterSnapshot,
-  Credential,
-  PlacementExplainer,
-  UnitFacts,
-  UnitState,
-} from '@muster/core';
-import { findProxyUnit, isProxyCredential } from '@muster/core/routes';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { PlacementExplainer } from '@muster/core/interfaces/explainer';
+import { isHolder } from '@muster/core/model/assignment';
+import type { Assignment } from '@muster/core/model/assignment';
+import { credentialRestartRevision, isProxyCredential } from '@muster/core/model/credential';
+import type { Credential } from '@muster/core/model/credential';
+import { isOnceJobDone } from '@muster/core/model/job-run';
+import type { UnitState } from '@muster/core/model/unit-state';
+import { findProxyUnit } from '@muster/core/routes/proxy-unit';
+import { processActivityOf, isActive, isDown } from '@muster/core/status/activity';
+import { conditionOf, isServing, outcomeOf } from '@muster/core/status/condition';
+import { healthCheckNote, describeFailedOutcome, unitFailureReason, failureStatusText } from '@muster/core/status/failure-phrases';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import type { UnitFacts } from '@muster/core/unit-facts/unit-facts';
 import type { CredentialListBody, CredentialRestartsBody } from '@muster/protocol';
 import { isStateUpToDate } from '../render/current-state.ts';
 import { copiesUsingCredential, unitsByCredential } from './credential-uses.ts';

@@ -1,8 +1,11 @@
-import { shortList } from '@muster/core';
-import type { ClusterSnapshot, Credential, Revision } from '@muster/core';
-import { isRestorePending } from '@muster/core/recovery';
-import { certificateFinder, findProxyUnit, hostOfDirectives } from '@muster/core/routes';
-import type { RouteHost } from '@muster/core/routes';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Credential } from '@muster/core/model/credential';
+import type { RouteHost } from '@muster/core/model/route';
+import type { Revision } from '@muster/core/model/unit';
+import { isRestorePending } from '@muster/core/recovery/restore';
+import { certificateFinder, hostOfDirectives } from '@muster/core/routes/proxy-credentials';
+import { findProxyUnit } from '@muster/core/routes/proxy-unit';
+import { shortList } from '@muster/core/text/first-few';
 import type { CredentialRestartsBody } from '@muster/protocol';
 
 type Loading = NonNullable<CredentialRestartsBody['proxy']>;

@@ -1,5 +1,7 @@
-import { conditionOf, currentFactsOf, reportedUnitProgress } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
+import { currentFactsOf } from '@muster/core/data/directories';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { reportedUnitProgress } from '@muster/core/projects/unit-progress';
+import { conditionOf } from '@muster/core/status/condition';
 import type { FailedStart } from '@muster/data';
 import { awaitCondition } from './leader-cluster.ts';
 import type { OperationTask } from './leader-cluster.ts';

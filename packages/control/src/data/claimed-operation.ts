@@ -1,5 +1,9 @@
-import { CommandFailedError, ConflictError, Mutex } from '@muster/core';
-import type { ClusterView, DataOperation, UnitRegistry } from '@muster/core';
+import type { ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import type { DataOperation } from '@muster/core/model/data-operation';
+import { CommandFailedError } from '@muster/core/runtime/command-errors';
+import { Mutex } from '@muster/core/runtime/concurrency';
+import { ConflictError } from '@muster/core/runtime/errors';
 import { viewCatchUpTimeoutMs } from '../common/retry.ts';
 
 type Changes = Partial<DataOperation>;

@@ -1,11 +1,10 @@
-import {
-  CommandFailedError,
-  ConflictError,
-  linkSignals,
-  movesUnderWay,
-  tryOrNull,
-} from '@muster/core';
-import type { ClusterView, DesiredState, Log } from '@muster/core';
+import type { ClusterView } from '@muster/core/interfaces/cluster-view';
+import { movesUnderWay } from '@muster/core/model/move';
+import type { DesiredState } from '@muster/core/model/unit';
+import { CommandFailedError } from '@muster/core/runtime/command-errors';
+import { ConflictError, tryOrNull } from '@muster/core/runtime/errors';
+import type { Log } from '@muster/core/runtime/log';
+import { linkSignals } from '@muster/core/runtime/signals';
 import { MachineAbsentError } from '@muster/data';
 import type { DataCluster } from '@muster/data';
 import type { WaitProgressLine } from '@muster/protocol';

@@ -1,17 +1,10 @@
-import {
-  backupSecretIn,
-  canCancelDataOperation,
-  ConflictError,
-  dataOperationHelperPrefix,
-  linkSignals,
-  messageOf,
-  parseUnitName,
-  StoreUnavailableError,
-  StoreUntrustedError,
-  tryOrNull,
-  untilAborted,
-} from '@muster/core';
-import type { Clock, DataOperation, DataOperationState } from '@muster/core';
+import { backupSecretIn } from '@muster/core/data/backup-job';
+import { canCancelDataOperation, dataOperationHelperPrefix } from '@muster/core/model/data-operation';
+import type { DataOperation, DataOperationState } from '@muster/core/model/data-operation';
+import type { Clock } from '@muster/core/runtime/clock';
+import { ConflictError, messageOf, StoreUnavailableError, StoreUntrustedError, tryOrNull } from '@muster/core/runtime/errors';
+import { linkSignals, untilAborted } from '@muster/core/runtime/signals';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import {
   ContactLostError,
   helperFile,

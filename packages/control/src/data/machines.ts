@@ -1,5 +1,7 @@
-import { CommandFailedError, errorCodeOf, linkSignals, messageOf } from '@muster/core';
-import type { ExecRequest } from '@muster/core';
+import type { ExecRequest } from '@muster/core/interfaces/exec';
+import { CommandFailedError } from '@muster/core/runtime/command-errors';
+import { errorCodeOf, messageOf } from '@muster/core/runtime/errors';
+import { linkSignals } from '@muster/core/runtime/signals';
 import { ContactLostError, DataStepRunner } from '@muster/data';
 import type { DataScript, DataSteps } from '@muster/data';
 import type { ExecsStoppedBody, ExecTargetBody } from '@muster/protocol';

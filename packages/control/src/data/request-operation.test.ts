@@ -1,4 +1,4 @@
-import type { Maintenance, MaintenanceTask } from '@muster/core';
+import type { Maintenance, MaintenanceTask } from '@muster/core/model/maintenance';
 import { PlannedCluster } from '../../../scheduler/src/testing/planned-cluster.ts';
 import { forWayBack } from './request-operation.ts';
 

@@ -1,14 +1,12 @@
-import {
-  abortable,
-  canUndoDataRestore,
-  CommandFailedError,
-  dataOperationHelperPrefix,
-  messageOf,
-  ReconcileLoop,
-  warnOnce,
-} from '@muster/core';
-import type { ClusterSnapshot, ClusterView, DataOperation } from '@muster/core';
-import { isRestorePending } from '@muster/core/recovery';
+import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
+import { canUndoDataRestore, dataOperationHelperPrefix } from '@muster/core/model/data-operation';
+import type { DataOperation } from '@muster/core/model/data-operation';
+import { isRestorePending } from '@muster/core/recovery/restore';
+import { CommandFailedError } from '@muster/core/runtime/command-errors';
+import { messageOf } from '@muster/core/runtime/errors';
+import { warnOnce } from '@muster/core/runtime/log';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
+import { abortable } from '@muster/core/runtime/signals';
 import { clientHelperName, DataMove, DataRestore, inheritedState } from '@muster/data';
 import { destroyUnits } from '../units/destroy-units.ts';
 import { ClaimedOperation } from './claimed-operation.ts';

@@ -1,8 +1,8 @@
 import { ApiError, UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { messageOf } from '@muster/core';
-import type { Machine } from '@muster/core';
-import type { ServedBundles } from '@muster/core/files';
+import type { ServedBundles } from '@muster/core/interfaces/bundle-store';
+import type { Machine } from '@muster/core/model/machine';
+import { messageOf } from '@muster/core/runtime/errors';
 import type { ControlContext } from '../common/context.ts';
 import { RequestError, isErrorCode } from '../common/errors.ts';
 import { peerUnreachableError } from '../common/peers.ts';

@@ -1,15 +1,16 @@
-import { checkUnitFile, getOrCreate, tryParseUnitFile, unitFactsOf } from '@muster/core';
-import type { ClusterSnapshot, UnitFile, UnitRegistry, UnitWrite } from '@muster/core';
-import {
-  checkFilesOption,
-  fileSourceName,
-  hostPathsInUnitFile,
-  mayHaveBundles,
-  optionLineAt,
-  readFileSources,
-  sourcesWithDigests,
-  xFilesSectionName,
-} from '@muster/core/files';
+import { sourcesWithDigests } from '@muster/core/files/bundle-lines';
+import { mayHaveBundles, xFilesSectionName } from '@muster/core/files/bundle-section';
+import { hostPathsInUnitFile } from '@muster/core/files/host-paths';
+import { optionLineAt } from '@muster/core/files/mounts';
+import { fileSourceName, readFileSources } from '@muster/core/files/sources';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { UnitRegistry, UnitWrite } from '@muster/core/interfaces/unit-registry';
+import { checkFilesOption } from '@muster/core/lint/check-files';
+import { checkUnitFile } from '@muster/core/lint/check-unit-file';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
+import { tryParseUnitFile } from '@muster/core/unit-file/parser';
+import type { UnitFile } from '@muster/core/unit-file/parser';
 import { assertNoUnitRefusals, unitRefusal } from '../common/errors.ts';
 import type { UnitRefusal } from '../common/errors.ts';
 

@@ -1,5 +1,6 @@
-import type { ClusterSnapshot, Machine } from '@muster/core';
-import type { Digest } from '@muster/core/files';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Digest } from '@muster/core/model/bundle';
+import type { Machine } from '@muster/core/model/machine';
 
 export function isBundleReplica({ bundleReplicas }: ClusterSnapshot, machine: string): boolean {
   return bundleReplicas?.machines.includes(machine) ?? false;

@@ -1,7 +1,10 @@
 import { Readable } from 'node:stream';
-import { messageOf } from '@muster/core';
-import { buildSelection, mergeEarlierAssets } from '@muster/core/files';
-import type { Digest, Manifest, BundleContentStream } from '@muster/core/files';
+import { mergeEarlierAssets } from '@muster/core/files/assets';
+import type { Manifest } from '@muster/core/files/manifest';
+import { buildSelection } from '@muster/core/files/selection';
+import type { BundleContentStream } from '@muster/core/interfaces/bundle-store';
+import type { Digest } from '@muster/core/model/bundle';
+import { messageOf } from '@muster/core/runtime/errors';
 import { budgetBytesPerBundleEntry } from '../access/hourly-budgets.ts';
 import type { ControlContext, ProjectByteBudget } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';

@@ -1,7 +1,12 @@
-import { getOrCreate, NotFoundError, templateOrName, unitFactsIn } from '@muster/core';
-import type { ClusterSnapshot, ProjectRevision } from '@muster/core';
-import { bundlesNamedIn, mayHaveBundles } from '@muster/core/files';
-import type { Bundle, Digest } from '@muster/core/files';
+import { bundlesNamedIn } from '@muster/core/files/bundle-lines';
+import { mayHaveBundles } from '@muster/core/files/bundle-section';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Bundle, Digest } from '@muster/core/model/bundle';
+import type { ProjectRevision } from '@muster/core/model/project';
+import { NotFoundError } from '@muster/core/runtime/errors';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import { pickDefined } from '@muster/protocol';
 import type { BundleBody, BundlesBody } from '@muster/protocol';
 import { bundleDigestsOfProject, projectOwnsUnitName } from '../access/deployer-rights.ts';

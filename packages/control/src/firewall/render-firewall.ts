@@ -1,12 +1,10 @@
-import {
-  firewallPortsOf,
-  groupBy,
-  isPublicAddress,
-  publicAddressWarning,
-  templateOrName,
-  whyFirewallIsOpen,
-} from '@muster/core';
-import type { ClusterSnapshot, PortClaim } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { isPublicAddress, publicAddressWarning } from '@muster/core/model/firewall';
+import type { PortClaim } from '@muster/core/options/ports';
+import { firewallPortsOf } from '@muster/core/options/public-ports';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { whyFirewallIsOpen } from '@muster/core/status/machine-problems';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import type { FirewallBody } from '@muster/protocol';
 
 export function renderFirewall(snapshot: ClusterSnapshot): FirewallBody {

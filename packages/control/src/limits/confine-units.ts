@@ -1,16 +1,13 @@
-import {
-  diskMaxBytes,
-  lastOption,
-  parseUnitFile,
-  parseUnitName,
-  stateDirectoriesOf,
-  templateOf,
-  tryParseUnitFile,
-  unitFactsOf,
-} from '@muster/core';
-import type { ClusterSnapshot, UnitFile } from '@muster/core';
-import { confineUnit } from '@muster/core/confinement';
-import type { ProjectLimits, ConfinementRefusal } from '@muster/core/confinement';
+import { confineUnit } from '@muster/core/confinement/confine-unit';
+import type { ConfinementRefusal } from '@muster/core/confinement/refusal';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { ProjectLimits } from '@muster/core/model/limits';
+import { diskMaxBytes } from '@muster/core/options/disk-max';
+import { stateDirectoriesOf } from '@muster/core/options/sticky';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
+import { lastOption, parseUnitFile, tryParseUnitFile } from '@muster/core/unit-file/parser';
+import type { UnitFile } from '@muster/core/unit-file/parser';
+import { parseUnitName, templateOf } from '@muster/core/unit-file/unit-name';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import { assertNoUnitRefusals, RequestError, unitRefusal } from '../common/errors.ts';
 import type { UnitRefusal } from '../common/errors.ts';

@@ -1,6 +1,8 @@
-import { dueUnitWrites, isRolledOut, templateOf, currentProjectRevision } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
-import { hasProjectPrefix, projectServiceName, readConfinedMark } from '@muster/core/confinement';
+import { readConfinedMark } from '@muster/core/confinement/mark';
+import { hasProjectPrefix, projectServiceName } from '@muster/core/confinement/ownership';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { dueUnitWrites, isRolledOut, currentProjectRevision } from '@muster/core/projects/pending-writes';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 
 /** A unit with one of its files. */
 export interface UnitNameAndFile {

@@ -1,17 +1,9 @@
-import { InvalidInputError } from '@muster/core';
-import {
-  defaultDenyAddresses,
-  formatPortSpan,
-  isConfinableProjectName,
-  isValidDenyAddress,
-  isProjectUnitName,
-  mergePortSpans,
-  projectNamePrefix,
-  readMetadataConditions,
-  unprivilegedPorts,
-} from '@muster/core/confinement';
-import type { PortSpan, ProjectLimits } from '@muster/core/confinement';
-import { autoPortRange, routeHostProblem } from '@muster/core/routes';
+import { isConfinableProjectName, isProjectUnitName, projectNamePrefix } from '@muster/core/confinement/ownership';
+import { defaultDenyAddresses, formatPortSpan, isValidDenyAddress, mergePortSpans, unprivilegedPorts } from '@muster/core/confinement/sandbox';
+import type { PortSpan, ProjectLimits } from '@muster/core/model/limits';
+import { autoPortRange, routeHostProblem } from '@muster/core/model/route';
+import { readMetadataConditions } from '@muster/core/options/metadata';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 import type { LimitsRequest } from '@muster/protocol';
 import { apiPort } from '@muster/trust';
 

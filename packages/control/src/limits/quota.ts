@@ -1,14 +1,15 @@
-import {
-  diskImageOf,
-  formatBytes,
-  getOrCreate,
-  tryParseUnitFile,
-  unreservedImageBytes,
-  pluralize,
-} from '@muster/core';
-import type { ClusterSnapshot, DiskImage, UnitFile } from '@muster/core';
-import { hasProjectPrefix, quotaUsageOf, previewsInPool } from '@muster/core/confinement';
-import type { ProjectLimits, QuotaUsage } from '@muster/core/confinement';
+import { quotaUsageOf } from '@muster/core/confinement/amounts';
+import type { QuotaUsage } from '@muster/core/confinement/amounts';
+import { hasProjectPrefix } from '@muster/core/confinement/ownership';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { ProjectLimits } from '@muster/core/model/limits';
+import { diskImageOf, unreservedImageBytes } from '@muster/core/options/disk-max';
+import type { DiskImage } from '@muster/core/options/disk-max';
+import { previewsInPool } from '@muster/core/projects/previews';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { formatBytes, pluralize } from '@muster/core/text/quantities';
+import { tryParseUnitFile } from '@muster/core/unit-file/parser';
+import type { UnitFile } from '@muster/core/unit-file/parser';
 import { unitFilesInUse } from './live-files.ts';
 
 export const quotaResources = ['memoryBytes', 'milliCpus', 'diskBytes', 'units'] as const;

@@ -1,22 +1,13 @@
-import {
-  backupSecretOf,
-  currentFactsOf,
-  currentFileOf,
-  formatBytes,
-  isSystemdTrue,
-  lastOption,
-  parseUnitName,
-} from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
-import {
-  confineUnit,
-  formatPortSpan,
-  mergePortSpans,
-  spansCoverPorts,
-  unitOwnedDirectories,
-} from '@muster/core/confinement';
-import type { ProjectLimits } from '@muster/core/confinement';
-import { isGeneratedBackupSecret } from '@muster/core/recovery';
+import { confineUnit } from '@muster/core/confinement/confine-unit';
+import { formatPortSpan, mergePortSpans, spansCoverPorts, unitOwnedDirectories } from '@muster/core/confinement/sandbox';
+import { backupSecretOf } from '@muster/core/data/backup-job';
+import { isGeneratedBackupSecret } from '@muster/core/data/backup-secret';
+import { currentFactsOf, currentFileOf } from '@muster/core/data/directories';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { ProjectLimits } from '@muster/core/model/limits';
+import { formatBytes } from '@muster/core/text/quantities';
+import { isSystemdTrue, lastOption } from '@muster/core/unit-file/parser';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import { projectQuotaUsage } from './quota.ts';
 
 /** Tells an admin how a project that runs without limits gets these, and keeps its data. Pure. */

@@ -1,14 +1,15 @@
-import { parseUnitName, unitFactsOf, tryParseUnitFile } from '@muster/core';
-import type { ClusterSnapshot, UnitFacts, UnitRegistry, UnitWrite } from '@muster/core';
-import {
-  allProjectLimits,
-  builderProjectOf,
-  unitOwnedDirectories,
-  owningProjectOf,
-  projectNamePrefix,
-  readConfinedMark,
-} from '@muster/core/confinement';
-import type { ProjectLimits } from '@muster/core/confinement';
+import { readConfinedMark } from '@muster/core/confinement/mark';
+import { owningProjectOf, projectNamePrefix } from '@muster/core/confinement/ownership';
+import { allProjectLimits } from '@muster/core/confinement/project-limits';
+import { unitOwnedDirectories } from '@muster/core/confinement/sandbox';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { UnitRegistry, UnitWrite } from '@muster/core/interfaces/unit-registry';
+import type { ProjectLimits } from '@muster/core/model/limits';
+import { builderProjectOf } from '@muster/core/projects/builder-unit';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
+import type { UnitFacts } from '@muster/core/unit-facts/unit-facts';
+import { tryParseUnitFile } from '@muster/core/unit-file/parser';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import { assertNoUnitRefusals } from '../common/errors.ts';
 import { unitFilesInUse } from './live-files.ts';
 import type { UnitNameAndFile } from './live-files.ts';

@@ -1,15 +1,17 @@
 import { isDeepStrictEqual } from 'node:util';
-import { ConflictError, shortList, tryParseUnitFile } from '@muster/core';
-import type { AccessRegistry, ClusterSnapshot, UnitRegistry } from '@muster/core';
-import {
-  hasProjectPrefix,
-  unitOwnedDirectories,
-  derivePreviewLimits,
-  previewPoolOf,
-  previewsInPool,
-} from '@muster/core/confinement';
-import type { ProjectLimitsWrite, StoredLimits } from '@muster/core/confinement';
-import { isGeneratedBackupSecret, isRestorePending } from '@muster/core/recovery';
+import { hasProjectPrefix } from '@muster/core/confinement/ownership';
+import { unitOwnedDirectories } from '@muster/core/confinement/sandbox';
+import { isGeneratedBackupSecret } from '@muster/core/data/backup-secret';
+import type { AccessRegistry } from '@muster/core/interfaces/access';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { ProjectLimitsWrite } from '@muster/core/interfaces/projects';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import type { StoredLimits } from '@muster/core/model/limits';
+import { derivePreviewLimits, previewPoolOf, previewsInPool } from '@muster/core/projects/previews';
+import { isRestorePending } from '@muster/core/recovery/restore';
+import { ConflictError } from '@muster/core/runtime/errors';
+import { shortList } from '@muster/core/text/first-few';
+import { tryParseUnitFile } from '@muster/core/unit-file/parser';
 import type { LimitsRequest, LimitsWrittenBody } from '@muster/protocol';
 import { shortTokenId } from '@muster/trust';
 import type { WriteContext } from '../common/context.ts';

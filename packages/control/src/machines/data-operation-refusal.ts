@@ -1,4 +1,5 @@
-import type { ClusterSnapshot, DataOperation } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { DataOperation } from '@muster/core/model/data-operation';
 import { RequestError } from '../common/errors.ts';
 
 function unfinishedOperationOf(

@@ -1,5 +1,7 @@
-import { getOrCreate, withTimeout } from '@muster/core';
-import type { ClusterSnapshot, Identity } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Identity } from '@muster/core/model/access';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { withTimeout } from '@muster/core/runtime/timeout';
 import type { MachineNamesBody } from '@muster/protocol';
 import type { ControlContext } from '../common/context.ts';
 import { isMachineAbsent, renderAbsentMachines } from '../render/absent-machines.ts';

@@ -1,4 +1,5 @@
-import type { ClusterSnapshot, StickyPin } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { StickyPin } from '@muster/core/model/pin';
 import type { StickyPinsBody } from '@muster/protocol';
 
 export function renderPins({ revision, pins }: ClusterSnapshot): StickyPinsBody {

@@ -1,5 +1,6 @@
-import { currentFactsOf } from '@muster/core';
-import type { ClusterSnapshot, PlacementExplainer } from '@muster/core';
+import { currentFactsOf } from '@muster/core/data/directories';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { PlacementExplainer } from '@muster/core/interfaces/explainer';
 import type { MetadataPlanBody } from '@muster/protocol';
 import { plannedPlacementOf } from '../projects/placements.ts';
 import { dataOnMachine, evictionWarning } from '../render/left-data.ts';

@@ -1,5 +1,8 @@
-import { tryOrNull, unitsTiedTo, unitsWithBackup } from '@muster/core';
-import type { ClusterSnapshot, ClusterView, Revision } from '@muster/core';
+import { unitsWithBackup } from '@muster/core/data/backup-job';
+import { unitsTiedTo } from '@muster/core/data/directories';
+import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { Revision } from '@muster/core/model/unit';
+import { tryOrNull } from '@muster/core/runtime/errors';
 import type { MachineForgottenBody, MachinesDeclaredLostBody } from '@muster/protocol';
 import type { WriteContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';

@@ -1,5 +1,6 @@
-import { InvalidInputError } from '@muster/core';
-import type { ClusterSnapshot, Revision } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Revision } from '@muster/core/model/unit';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 import { patchMetadata } from '@muster/protocol/schemas/metadata';
 import type { WriteContext } from '../common/context.ts';
 import { retryWithSnapshot } from '../common/retry.ts';

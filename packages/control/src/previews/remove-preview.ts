@@ -1,20 +1,16 @@
-import {
-  ConflictError,
-  forEachLimited,
-  isMachineRole,
-  messageOf,
-  ReconcileLoop,
-  shortList,
-  warnOnce,
-} from '@muster/core';
-import type { ClockAndLog, ClusterSnapshot, ClusterView, Identity } from '@muster/core';
-import {
-  hasProjectPrefix,
-  previewPoolOf,
-  projectServiceName,
-  builderProjectOf,
-} from '@muster/core/confinement';
-import { hostCredentialName } from '@muster/core/routes';
+import { hasProjectPrefix, projectServiceName } from '@muster/core/confinement/ownership';
+import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
+import { isMachineRole } from '@muster/core/model/access';
+import type { Identity } from '@muster/core/model/access';
+import { builderProjectOf } from '@muster/core/projects/builder-unit';
+import { previewPoolOf } from '@muster/core/projects/previews';
+import { hostCredentialName } from '@muster/core/routes/proxy-credentials';
+import { forEachLimited } from '@muster/core/runtime/concurrency';
+import { ConflictError, messageOf } from '@muster/core/runtime/errors';
+import { warnOnce } from '@muster/core/runtime/log';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
+import { shortList } from '@muster/core/text/first-few';
 import { serverUrl } from '@muster/trust';
 import type { ControlContext, WriteContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';

@@ -1,6 +1,8 @@
-import { clusterProblemsOf, conditionOf, stalledRolloutMs } from '@muster/core';
-import type { PlacementExplainer } from '@muster/core';
-import { builderProjectOf } from '@muster/core/confinement';
+import type { PlacementExplainer } from '@muster/core/interfaces/explainer';
+import { builderProjectOf } from '@muster/core/projects/builder-unit';
+import { conditionOf } from '@muster/core/status/condition';
+import { clusterProblemsOf } from '@muster/core/status/problems';
+import { stalledRolloutMs } from '@muster/core/status/rollout-problems';
 import { renderProjects, renderRollout, stuckRollingUpdates } from '../projects/render-projects.ts';
 import { renderAbsentMachines } from '../render/absent-machines.ts';
 import { renderStates } from '../render/render.ts';

@@ -1,4 +1,4 @@
-import { unitFactsIn } from '@muster/core';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import type { ProjectPlanBody } from '@muster/protocol';
 import type { RevisionDraft } from './draft.ts';
 

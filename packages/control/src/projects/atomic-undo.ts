@@ -1,12 +1,10 @@
-import {
-  currentProjectRevision,
-  hasFailedUnit,
-  planAtomicUndo,
-  ReconcileLoop,
-  stuckRolloutMs,
-  warnOnce,
-} from '@muster/core';
-import type { ClockAndLog, ClusterSnapshot, ClusterView, ProjectRevision } from '@muster/core';
+import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { ProjectRevision } from '@muster/core/model/project';
+import { hasFailedUnit, planAtomicUndo, stuckRolloutMs } from '@muster/core/projects/atomic-undo';
+import { currentProjectRevision } from '@muster/core/projects/pending-writes';
+import { warnOnce } from '@muster/core/runtime/log';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import type { RolloutBody } from '@muster/protocol';
 import { RequestError, isRefusal } from '../common/errors.ts';
 import { applyProject, planProject } from './apply-project.ts';

@@ -1,4 +1,5 @@
-import { optionValues, templateOrName, tryParseUnitFile } from '@muster/core';
+import { optionValues, tryParseUnitFile } from '@muster/core/unit-file/parser';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import type { RevisionDraft } from './draft.ts';
 
 /**

@@ -1,5 +1,7 @@
-import { isComposeSecret, unitFactsIn } from '@muster/core';
-import type { ClusterSnapshot, Credential } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { isComposeSecret } from '@muster/core/model/credential';
+import type { Credential } from '@muster/core/model/credential';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { unitsByCredential } from '../credentials/credential-uses.ts';
 import type { RevisionDraft } from './draft.ts';
 

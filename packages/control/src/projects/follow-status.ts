@@ -1,5 +1,10 @@
-import { isRolledOut, optionValues, shortList, tryParseUnitFile, unitFactsIn } from '@muster/core';
-import type { ClusterSnapshot, Project, ProjectRevision, ProjectSource, Unit } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Project, ProjectRevision, ProjectSource } from '@muster/core/model/project';
+import type { Unit } from '@muster/core/model/unit';
+import { isRolledOut } from '@muster/core/projects/pending-writes';
+import { shortList } from '@muster/core/text/first-few';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { optionValues, tryParseUnitFile } from '@muster/core/unit-file/parser';
 import type { FollowStatusBody } from '@muster/protocol';
 import { changeByHand } from './unit-changes.ts';
 

@@ -1,14 +1,12 @@
-import {
-  currentProjectRevision,
-  groupBy,
-  impliedDependencyLines,
-  missingStartedInstances,
-  parseUnitFile,
-  parseUnitName,
-  serializeUnitFile,
-  templateOf,
-} from '@muster/core';
-import type { ClusterSnapshot, Project, ProjectUnits, UnitOption, WantedUnit } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Project, WantedUnit } from '@muster/core/model/project';
+import { currentProjectRevision } from '@muster/core/projects/pending-writes';
+import { impliedDependencyLines, missingStartedInstances } from '@muster/core/projects/unit-dependencies';
+import type { ProjectUnits } from '@muster/core/projects/unit-dependencies';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
+import type { UnitOption } from '@muster/core/unit-file/parser';
+import { parseUnitName, templateOf } from '@muster/core/unit-file/unit-name';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import { isSameApartFromAssets } from './next-revision.ts';
 

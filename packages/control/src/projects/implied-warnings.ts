@@ -1,12 +1,7 @@
-import {
-  firstFewSentences,
-  groupBy,
-  missingInstanceWarning,
-  missingStartedInstances,
-  projectDependencyWarnings,
-  quotedSettingsLine,
-  unusedJobWarning,
-} from '@muster/core';
+import { missingInstanceWarning, quotedSettingsLine, unusedJobWarning } from '@muster/core/projects/start-advice';
+import { missingStartedInstances, projectDependencyWarnings } from '@muster/core/projects/unit-dependencies';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { firstFewSentences } from '@muster/core/text/first-few';
 import type { ProjectPlanBody } from '@muster/protocol';
 import type { RevisionDraft } from './draft.ts';
 

@@ -1,17 +1,13 @@
-import {
-  currentProjectRevision,
-  holderAssignmentsOf,
-  impliedMachineOf,
-  parseUnitFile,
-  serializeUnitFile,
-  shortList,
-  templateOf,
-  togetherTargetName,
-  tryParseUnitFile,
-  unitFactsIn,
-  unitsTiedTo,
-} from '@muster/core';
-import type { ClusterSnapshot, Project, WantedUnit } from '@muster/core';
+import { unitsTiedTo } from '@muster/core/data/directories';
+import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Project, WantedUnit } from '@muster/core/model/project';
+import { impliedMachineOf, togetherTargetName } from '@muster/core/options/implied-placement';
+import { currentProjectRevision } from '@muster/core/projects/pending-writes';
+import { shortList } from '@muster/core/text/first-few';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { parseUnitFile, serializeUnitFile, tryParseUnitFile } from '@muster/core/unit-file/parser';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import type { ProjectApplyRequest } from '@muster/protocol';
 
 type RequestedUnits = NonNullable<ProjectApplyRequest['units']>;

@@ -1,23 +1,15 @@
-import {
-  currentProjectRevision,
-  hashUnitFile,
-  optionValues,
-  serializeUnitFile,
-  templateOrName,
-  tryParseUnitFile,
-} from '@muster/core';
-import type { ClusterSnapshot, Project, UnitFile } from '@muster/core';
-import {
-  assetPathsOf,
-  fileSourceName,
-  locateAssetPath,
-  sourcesForArchitecture,
-  sourcesWithDigests,
-  withMergedBundles,
-  withOwnBundles,
-} from '@muster/core/files';
-import type { Digest, SourceWithDigest } from '@muster/core/files';
-import { keptCopiesOf } from '@muster/core/recovery';
+import { assetPathsOf, locateAssetPath } from '@muster/core/files/assets';
+import { sourcesForArchitecture, sourcesWithDigests, withMergedBundles, withOwnBundles } from '@muster/core/files/bundle-lines';
+import type { SourceWithDigest } from '@muster/core/files/bundle-lines';
+import { fileSourceName } from '@muster/core/files/sources';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Digest } from '@muster/core/model/bundle';
+import type { Project } from '@muster/core/model/project';
+import { currentProjectRevision } from '@muster/core/projects/pending-writes';
+import { keptCopiesOf } from '@muster/core/status/kept-copies';
+import { hashUnitFile, optionValues, serializeUnitFile, tryParseUnitFile } from '@muster/core/unit-file/parser';
+import type { UnitFile } from '@muster/core/unit-file/parser';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import { isBundleOnReplica, machinesWithBundle } from '../files/holders.ts';
 import { assetMergeKey } from '../files/merge-assets.ts';
 import type { AssetMerge, MergedAssetBundles } from '../files/merge-assets.ts';

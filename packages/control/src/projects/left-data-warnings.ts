@@ -1,11 +1,9 @@
-import {
-  directoryContains,
-  holderAssignmentsOf,
-  publicStatePath,
-  shortList,
-  unitFactsIn,
-} from '@muster/core';
-import type { ClusterSnapshot, PlacementPreview } from '@muster/core';
+import { directoryContains, publicStatePath } from '@muster/core/data/directories';
+import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { PlacementPreview } from '@muster/core/interfaces/explainer';
+import { shortList } from '@muster/core/text/first-few';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import type { PlannedUnitChangeBody } from '@muster/protocol';
 import { evictionWarning } from '../render/left-data.ts';
 import { pinnedMachineName } from '../units/sticky-files.ts';

@@ -1,17 +1,12 @@
-import {
-  firstFewSentences,
-  generatedSecretsOf,
-  parseUnitName,
-  readUnitListOption,
-  requiredMounts,
-  shortList,
-  templateOf,
-  tryParseUnitFile,
-  unitDnsNames,
-  unitFactsIn,
-  unitFactsOf,
-} from '@muster/core';
-import type { UnitRegistry } from '@muster/core';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import { requiredMounts } from '@muster/core/options/dependencies';
+import { generatedSecretsOf } from '@muster/core/options/generated-secrets';
+import { unitDnsNames } from '@muster/core/options/network-name';
+import { readUnitListOption } from '@muster/core/options/option-values';
+import { firstFewSentences, shortList } from '@muster/core/text/first-few';
+import { unitFactsIn, unitFactsOf } from '@muster/core/unit-facts/unit-facts';
+import { tryParseUnitFile } from '@muster/core/unit-file/parser';
+import { parseUnitName, templateOf } from '@muster/core/unit-file/unit-name';
 import type { RevisionDraft } from './draft.ts';
 
 /* A warning cannot keep a commit from taking a database away, because nobody reads a sync's plan. */

@@ -1,15 +1,13 @@
-import {
-  groupBy,
-  isInUnfinishedChange,
-  isSurgeName,
-  surgeSourceHash,
-  templateOrName,
-  unitFactsIn,
-  withoutSurgePrefix,
-} from '@muster/core';
-import type { ClusterSnapshot, ProjectRevision } from '@muster/core';
-import { activeBackends, backendsByRoute, routeKey } from '@muster/core/routes';
-import type { RouteBackend } from '@muster/core/routes';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { ProjectRevision } from '@muster/core/model/project';
+import { activeBackends, backendsByRoute, routeKey } from '@muster/core/routes/backends';
+import type { RouteBackend } from '@muster/core/routes/backends';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { isInUnfinishedChange } from '@muster/core/status/failed-change';
+import { surgeSourceHash } from '@muster/core/unit-facts/surge-file';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { isSurgeName, withoutSurgePrefix } from '@muster/core/unit-file/surge-name';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import type { RolloutBody } from '@muster/protocol';
 
 /**

@@ -1,26 +1,15 @@
-import {
-  backedUpDirectories,
-  backupUnitsOf,
-  isDroppedByRevision,
-  templateOf,
-  currentProjectRevision,
-  hashUnitFile,
-  tryParseUnitFile,
-} from '@muster/core';
-import type {
-  ClusterSnapshot,
-  Project,
-  ProjectRevision,
-  ProjectUnits,
-  RevisionUnitEntry,
-  RemovalPolicy,
-  Revision,
-  RevisionContent,
-  Unit,
-  WantedUnit,
-} from '@muster/core';
-import { withOwnBundles } from '@muster/core/files';
-import { isRestorePending, keptCopiesOf } from '@muster/core/recovery';
+import { backedUpDirectories } from '@muster/core/data/backup-job';
+import { backupUnitsOf } from '@muster/core/data/backup-names';
+import { withOwnBundles } from '@muster/core/files/bundle-lines';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Project, ProjectRevision, RevisionUnitEntry, RemovalPolicy, RevisionContent, WantedUnit } from '@muster/core/model/project';
+import type { Revision, Unit } from '@muster/core/model/unit';
+import { isDroppedByRevision, currentProjectRevision } from '@muster/core/projects/pending-writes';
+import type { ProjectUnits } from '@muster/core/projects/unit-dependencies';
+import { isRestorePending } from '@muster/core/recovery/restore';
+import { keptCopiesOf } from '@muster/core/status/kept-copies';
+import { hashUnitFile, tryParseUnitFile } from '@muster/core/unit-file/parser';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import type { ProjectApplyRequest } from '@muster/protocol';
 
 type RevisionOptions = Pick<ProjectApplyRequest, 'prune' | 'adopt' | 'reset' | 'forgetRuns'>;

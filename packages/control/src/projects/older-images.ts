@@ -1,4 +1,6 @@
-import { imageReferencesOf, pinnedTagsIn, tryParseUnitFile, unitFactsIn } from '@muster/core';
+import { imageReferencesOf, pinnedTagsIn } from '@muster/core/quadlet/pinned-images';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { tryParseUnitFile } from '@muster/core/unit-file/parser';
 import type { RevisionDraft } from './draft.ts';
 
 /**

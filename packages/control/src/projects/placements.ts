@@ -1,13 +1,11 @@
-import { groupBy, groupByReason, isServing, unitFactsIn, summarizeRefusals } from '@muster/core';
-import type {
-  ClusterSnapshot,
-  PlacementExplainer,
-  UnitExplanation,
-  Handover,
-  PlacementPreview,
-  RevisionContent,
-  Unit,
-} from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { PlacementExplainer, UnitExplanation, PlacementPreview } from '@muster/core/interfaces/explainer';
+import type { Handover, RevisionContent } from '@muster/core/model/project';
+import type { Unit } from '@muster/core/model/unit';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { isServing } from '@muster/core/status/condition';
+import { groupByReason, summarizeRefusals } from '@muster/core/text/group-reasons';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import type { PlannedUnitChangeBody } from '@muster/protocol';
 import type { RevisionDraft } from './draft.ts';
 import { planUnitReplacements } from './plan-handovers.ts';

@@ -1,8 +1,10 @@
-import { currentProjectRevision } from '@muster/core';
-import type { ClusterSnapshot, Project, ProjectRevision } from '@muster/core';
-import { previewsInPool } from '@muster/core/confinement';
-import { bundlesNamedIn, usedUnitFiles } from '@muster/core/files';
-import type { Bundle } from '@muster/core/files';
+import { bundlesNamedIn } from '@muster/core/files/bundle-lines';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Bundle } from '@muster/core/model/bundle';
+import type { Project, ProjectRevision } from '@muster/core/model/project';
+import { currentProjectRevision } from '@muster/core/projects/pending-writes';
+import { previewsInPool } from '@muster/core/projects/previews';
+import { usedUnitFiles } from '@muster/core/projects/used-unit-files';
 import { bundlesOfRevision } from '../files/render-bundles.ts';
 import { bundlesForNextAssets } from './kept-assets.ts';
 

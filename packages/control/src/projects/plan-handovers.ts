@@ -1,5 +1,9 @@
-import { groupBy, templateOrName, splitHandoverStep, holderAssignmentsOf } from '@muster/core';
-import type { ClusterSnapshot, Handover, HandoverStep } from '@muster/core';
+import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Handover, HandoverStep } from '@muster/core/model/project';
+import { splitHandoverStep } from '@muster/core/projects/handovers';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 
 /** A copy of a new or changed unit in a preview. */
 export interface PlannedUnitOnMachine {

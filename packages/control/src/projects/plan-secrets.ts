@@ -1,16 +1,13 @@
 import { hash as hashOf } from 'node:crypto';
-import {
-  generatedSecretsOf,
-  InvalidInputError,
-  optionValues,
-  parseUnitFile,
-  serializeUnitFile,
-  unitFactsIn,
-  unitFactsOf,
-} from '@muster/core';
-import type { ClusterSnapshot, GeneratedSecret, WantedUnit } from '@muster/core';
-import type { PortSpan, ProjectLimits } from '@muster/core/confinement';
-import { secretPortRange } from '@muster/core/routes';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { PortSpan, ProjectLimits } from '@muster/core/model/limits';
+import type { WantedUnit } from '@muster/core/model/project';
+import { secretPortRange } from '@muster/core/model/route';
+import { generatedSecretsOf } from '@muster/core/options/generated-secrets';
+import type { GeneratedSecret } from '@muster/core/options/generated-secrets';
+import { InvalidInputError } from '@muster/core/runtime/errors';
+import { unitFactsIn, unitFactsOf } from '@muster/core/unit-facts/unit-facts';
+import { optionValues, parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import { RequestError } from '../common/errors.ts';
 import { unitFilesInUse } from '../limits/live-files.ts';
 

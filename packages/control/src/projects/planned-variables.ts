@@ -1,5 +1,6 @@
-import { messageOf, variablesSecretOf } from '@muster/core';
-import type { UnitRegistry } from '@muster/core';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import { variablesSecretOf } from '@muster/core/projects/project-variables';
+import { messageOf } from '@muster/core/runtime/errors';
 import { plannedVariableWarnings } from '../credentials/variable-warnings.ts';
 import type { RevisionDraft } from './draft.ts';
 

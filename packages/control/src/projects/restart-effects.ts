@@ -1,13 +1,11 @@
-import {
-  groupBy,
-  isActive,
-  parseUnitName,
-  shortList,
-  splitEmbedded,
-  unitFactsIn,
-  unquote,
-} from '@muster/core';
-import type { ClusterSnapshot, UnitFile } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { splitEmbedded, unquote } from '@muster/core/quadlet/stored-text';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { isActive } from '@muster/core/status/activity';
+import { shortList } from '@muster/core/text/first-few';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import type { UnitFile } from '@muster/core/unit-file/parser';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import type { PlannedUnitChangeBody } from '@muster/protocol';
 
 /** Warns of the running units that systemd restarts along with a unit, as for `Requires=`. */

@@ -1,14 +1,8 @@
-import {
-  groupBy,
-  isSystemdTrue,
-  lastOption,
-  parseUnitName,
-  templateOf,
-  templateOrName,
-  tryParseUnitFile,
-  unitFactsIn,
-} from '@muster/core';
-import type { UnitFacts } from '@muster/core';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import type { UnitFacts } from '@muster/core/unit-facts/unit-facts';
+import { isSystemdTrue, lastOption, tryParseUnitFile } from '@muster/core/unit-file/parser';
+import { parseUnitName, templateOf, templateOrName } from '@muster/core/unit-file/unit-name';
 import type { RevisionDraft } from './draft.ts';
 
 /** A unit as it will be after the change. */

@@ -1,6 +1,9 @@
 import { randomBytes } from 'node:crypto';
-import { sshKeyTemplate, unitDnsNames } from '@muster/core';
-import type { ClusterSnapshot, Origin, UnitRegistry } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import type { Origin } from '@muster/core/model/unit';
+import { sshKeyTemplate } from '@muster/core/options/generated-secrets';
+import { unitDnsNames } from '@muster/core/options/network-name';
 import { createSelfSignedPair, createSshKeyPair } from '@muster/trust';
 import type { ProjectByteBudget } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';

@@ -1,22 +1,21 @@
 import { hash as hashOf } from 'node:crypto';
-import {
-  isComposeSecret,
-  changedOptions,
-  describeUnitOwner,
-  unitFactsOf,
-  isActive,
-  isOnceJobDone,
-  jobRunContentHash,
-  lacksHealthCheck,
-  needsRestart,
-  parseRequirements,
-  templateOf,
-  UnitFileSyntaxError,
-  maxUnavailableCount,
-} from '@muster/core';
-import type { DueUnitWrite, RevisionContent, Unit, UnitFile } from '@muster/core';
-import { withOwnBundles } from '@muster/core/files';
-import { keptCopiesOf } from '@muster/core/recovery';
+import { withOwnBundles } from '@muster/core/files/bundle-lines';
+import { isComposeSecret } from '@muster/core/model/credential';
+import { isOnceJobDone } from '@muster/core/model/job-run';
+import type { RevisionContent } from '@muster/core/model/project';
+import type { Unit } from '@muster/core/model/unit';
+import { maxUnavailableCount } from '@muster/core/options/availability';
+import { lacksHealthCheck } from '@muster/core/options/health-check';
+import { parseRequirements } from '@muster/core/options/requirements';
+import { describeUnitOwner } from '@muster/core/projects/pending-writes';
+import type { DueUnitWrite } from '@muster/core/projects/pending-writes';
+import { UnitFileSyntaxError } from '@muster/core/runtime/errors';
+import { isActive } from '@muster/core/status/activity';
+import { keptCopiesOf } from '@muster/core/status/kept-copies';
+import { unitFactsOf, jobRunContentHash } from '@muster/core/unit-facts/unit-facts';
+import { changedOptions, needsRestart } from '@muster/core/unit-file/compare';
+import type { UnitFile } from '@muster/core/unit-file/parser';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import type { PlannedUnitChangeBody } from '@muster/protocol';
 import type { RevisionDraft } from './draft.ts';
 import { unappliedQuadletWarnings, withRestartedDependents } from './restart-effects.ts';

@@ -1,20 +1,13 @@
-import {
-  currentProjectRevision,
-  generateBackupUnits,
-  InvalidInputError,
-  lastOption,
-  maxProjectUnits,
-  NotFoundError,
-  tryParseUnitFile,
-  parseUnitName,
-  serializeUnitFile,
-  templateOf,
-  UnitFileSyntaxError,
-  unitsWithBackup,
-} from '@muster/core';
-import type { ClusterSnapshot, Project, ProjectRevision, WantedUnit } from '@muster/core';
-import { confinedBackupProjectOf } from '@muster/core/confinement';
-import type { ProjectLimits } from '@muster/core/confinement';
+import { confinedBackupProjectOf } from '@muster/core/confinement/backup-mark';
+import { generateBackupUnits, unitsWithBackup } from '@muster/core/data/backup-job';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { ProjectLimits } from '@muster/core/model/limits';
+import { maxProjectUnits } from '@muster/core/model/project';
+import type { Project, ProjectRevision, WantedUnit } from '@muster/core/model/project';
+import { currentProjectRevision } from '@muster/core/projects/pending-writes';
+import { InvalidInputError, NotFoundError, UnitFileSyntaxError } from '@muster/core/runtime/errors';
+import { lastOption, tryParseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
+import { parseUnitName, templateOf } from '@muster/core/unit-file/unit-name';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import { assertNoUnitRefusals, RequestError, unitRefusal } from '../common/errors.ts';
 import type { UnitRefusal } from '../common/errors.ts';

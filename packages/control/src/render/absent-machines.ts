@@ -1,5 +1,5 @@
-import { isHolder } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { isHolder } from '@muster/core/model/assignment';
 import { pickDefined } from '@muster/protocol';
 import type { AbsentMachineBody, BrakeBody } from '@muster/protocol';
 

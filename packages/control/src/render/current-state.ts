@@ -1,12 +1,9 @@
-import { isHolder } from '@muster/core';
-import type {
-  Assignment,
-  ClusterSnapshot,
-  DesiredState,
-  Unit,
-  StoredUnitDetail,
-  UnitState,
-} from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { StoredUnitDetail } from '@muster/core/interfaces/unit-registry';
+import { isHolder } from '@muster/core/model/assignment';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { DesiredState, Unit } from '@muster/core/model/unit';
+import type { UnitState } from '@muster/core/model/unit-state';
 
 /** A unit with its assignments and states at one revision. The keys are machine ids. */
 export interface UnitWithCopies {

@@ -1,10 +1,7 @@
-import { movesUnderWay } from '@muster/core';
-import type {
-  ClusterSnapshot,
-  PlacementExplainer,
-  MaintenanceTask,
-  UnitDrainOutcome,
-} from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { PlacementExplainer, UnitDrainOutcome } from '@muster/core/interfaces/explainer';
+import type { MaintenanceTask } from '@muster/core/model/maintenance';
+import { movesUnderWay } from '@muster/core/model/move';
 import type { DrainProgressBody, MachineBody, MovesBody } from '@muster/protocol';
 import { dataOnMachine } from './left-data.ts';
 

@@ -1,5 +1,7 @@
-import { holderAssignmentsOf, shortList, unitFactsIn } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
+import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { shortList } from '@muster/core/text/first-few';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import type { LeftDataBody } from '@muster/protocol';
 
 /** Returns the directories and volumes that a unit would leave on a machine, unless it may lose them. */

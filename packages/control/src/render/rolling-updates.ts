@@ -1,5 +1,9 @@
-import { getOrCreate, holderAssignmentsOf, templateOf, waitsForTurn } from '@muster/core';
-import type { ClusterSnapshot, PlacementExplainer } from '@muster/core';
+import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { PlacementExplainer } from '@muster/core/interfaces/explainer';
+import { waitsForTurn } from '@muster/core/model/rolling-update';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import type { ClusterBody } from '@muster/protocol';
 
 /** How long the reasons are cached, per unit in the cluster. They need a whole scheduler model. */

@@ -1,5 +1,6 @@
-import { describeUnitProblems } from '@muster/core';
-import type { Unit, UnitState } from '@muster/core';
+import type { Unit } from '@muster/core/model/unit';
+import type { UnitState } from '@muster/core/model/unit-state';
+import { describeUnitProblems } from '@muster/core/status/failure-phrases';
 import type { RescheduleFailuresBody } from '@muster/protocol';
 import { state as up } from '../testing/active-unit.ts';
 import { renderRescheduleFailures } from './unit-failure.ts';

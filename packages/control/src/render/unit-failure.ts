@@ -1,5 +1,7 @@
-import { isFailoverHistory, unitFactsOf } from '@muster/core';
-import type { RescheduleHistory, Unit } from '@muster/core';
+import { isFailoverHistory } from '@muster/core/model/assignment';
+import type { RescheduleHistory } from '@muster/core/model/assignment';
+import type { Unit } from '@muster/core/model/unit';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 import type { RescheduleFailuresBody } from '@muster/protocol';
 
 /**

@@ -1,11 +1,11 @@
-import { instancesUnblockedByStop, templateOrName, getOrCreate, unitFactsIn } from '@muster/core';
-import type {
-  RollingUpdate,
-  ChangeFailure,
-  ClusterSnapshot,
-  Unit,
-  UnitRegistry,
-} from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import type { RollingUpdate, ChangeFailure } from '@muster/core/model/rolling-update';
+import type { Unit } from '@muster/core/model/unit';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { instancesUnblockedByStop } from '@muster/core/status/failed-change';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import type { FailedChangeBody, FailedChangesBody, UnitWriteResultBody } from '@muster/protocol';
 import { viewCatchUpTimeoutMs } from '../common/retry.ts';
 import { getsLastHealthyVersion, storedFailureOfUnitFile } from './failed-file.ts';

@@ -1,30 +1,21 @@
-import {
-  rollingUpdateOf,
-  bumpRestartsOnMachines,
-  templateOrName,
-  hasCurrentCounters,
-  blockingFailure,
-  isRolledOut,
-  isServing,
-  NotFoundError,
-  outcomeOf,
-  reportedUnitProgress,
-  rolloutScope,
-  unitFactsIn,
-  waitsForTurn,
-  currentProjectRevision,
-  holderAssignmentsOf,
-} from '@muster/core';
-import type {
-  Assignment,
-  ChangeWrite,
-  ClusterSnapshot,
-  Origin,
-  RequestedMove,
-  Unit,
-  UnitState,
-  UnitWrite,
-} from '@muster/core';
+import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { UnitWrite } from '@muster/core/interfaces/unit-registry';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { RequestedMove } from '@muster/core/model/move';
+import { bumpRestartsOnMachines, hasCurrentCounters } from '@muster/core/model/restart-counters';
+import { waitsForTurn } from '@muster/core/model/rolling-update';
+import type { ChangeWrite } from '@muster/core/model/rolling-update';
+import type { Origin, Unit } from '@muster/core/model/unit';
+import type { UnitState } from '@muster/core/model/unit-state';
+import { isRolledOut, currentProjectRevision } from '@muster/core/projects/pending-writes';
+import { rolloutScope } from '@muster/core/projects/rollout-scope';
+import { reportedUnitProgress } from '@muster/core/projects/unit-progress';
+import { NotFoundError } from '@muster/core/runtime/errors';
+import { isServing, outcomeOf } from '@muster/core/status/condition';
+import { rollingUpdateOf, blockingFailure } from '@muster/core/status/failed-change';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import { RequestError } from '../common/errors.ts';
 import { isStateUpToDate } from '../render/current-state.ts';
 

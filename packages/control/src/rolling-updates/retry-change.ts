@@ -1,4 +1,6 @@
-import type { ClusterSnapshot, Revision, UnitRegistry, UnitWriteResult } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { UnitRegistry, UnitWriteResult } from '@muster/core/interfaces/unit-registry';
+import type { Revision } from '@muster/core/model/unit';
 import type { RolloutRetryBody } from '@muster/protocol';
 import type { WriteContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';

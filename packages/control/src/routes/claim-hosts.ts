@@ -1,6 +1,8 @@
-import { getOrCreate, Mutex } from '@muster/core';
-import type { Revision, UnitRegistry, UnitWrite, UnitWriteResult } from '@muster/core';
-import type { RouteClaimWrite } from '@muster/core/routes';
+import type { UnitRegistry, UnitWrite, UnitWriteResult } from '@muster/core/interfaces/unit-registry';
+import type { RouteClaimWrite } from '@muster/core/model/route';
+import type { Revision } from '@muster/core/model/unit';
+import { Mutex } from '@muster/core/runtime/concurrency';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { RequestError } from '../common/errors.ts';
 import { retryOnConflict, viewCatchUpTimeoutMs } from '../common/retry.ts';
 import { describeConfinementViolation, findPortOrDomainViolation } from '../limits/violations.ts';

@@ -1,19 +1,16 @@
-import {
-  dueUnitWrites,
-  firstFewSentences,
-  groupBy,
-  isRolledOut,
-  isSurgeName,
-  parseUnitName,
-  templateOrName,
-  unitFactsIn,
-  currentProjectRevision,
-  withoutSurgePrefix,
-} from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
-import { keptCopiesOf } from '@muster/core/recovery';
-import { findProxyUnit, haproxyMismatch, routeHostRefs, routeKey } from '@muster/core/routes';
-import type { RouteClaimWrite, RouteHostRef } from '@muster/core/routes';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { RouteClaimWrite } from '@muster/core/model/route';
+import { dueUnitWrites, isRolledOut, currentProjectRevision } from '@muster/core/projects/pending-writes';
+import { routeKey } from '@muster/core/routes/backends';
+import { routeHostRefs } from '@muster/core/routes/host-references';
+import type { RouteHostRef } from '@muster/core/routes/host-references';
+import { findProxyUnit, haproxyMismatch } from '@muster/core/routes/proxy-unit';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { keptCopiesOf } from '@muster/core/status/kept-copies';
+import { firstFewSentences } from '@muster/core/text/first-few';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { isSurgeName, withoutSurgePrefix } from '@muster/core/unit-file/surge-name';
+import { parseUnitName, templateOrName } from '@muster/core/unit-file/unit-name';
 import { machinesForGlobalUnit } from '../render/global-machines.ts';
 import { hasRouteOrProxyUnit, routeCheckInputOfRevision } from './routing-change.ts';
 import type { RouteCheckInput, PendingUnitWrite } from './routing-change.ts';

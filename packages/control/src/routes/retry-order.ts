@@ -1,4 +1,4 @@
-import { NotFoundError } from '@muster/core';
+import { NotFoundError } from '@muster/core/runtime/errors';
 import type { OrderRetryBody } from '@muster/protocol';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import type { WriteContext } from '../common/context.ts';

@@ -1,12 +1,12 @@
-import { groupBy, isSurgeName, shortList, unitFactsIn } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
-import {
-  certificateFinder,
-  findProxyUnit,
-  hostCredentialName,
-  routeKey,
-} from '@muster/core/routes';
-import type { Route } from '@muster/core/routes';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Route } from '@muster/core/model/route';
+import { routeKey } from '@muster/core/routes/backends';
+import { certificateFinder, hostCredentialName } from '@muster/core/routes/proxy-credentials';
+import { findProxyUnit } from '@muster/core/routes/proxy-unit';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { shortList } from '@muster/core/text/first-few';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { isSurgeName } from '@muster/core/unit-file/surge-name';
 import { replacedUnitNames } from './decide-claim.ts';
 import type { RouteCheckInput, PendingUnitWrite } from './routing-change.ts';
 

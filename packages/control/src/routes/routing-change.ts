@@ -1,11 +1,9 @@
-import { unitFactsOf, unitFactsIn } from '@muster/core';
-import type {
-  ClusterSnapshot,
-  DesiredState,
-  DueUnitWrite,
-  UnitFacts,
-  UnitWrite,
-} from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { UnitWrite } from '@muster/core/interfaces/unit-registry';
+import type { DesiredState } from '@muster/core/model/unit';
+import type { DueUnitWrite } from '@muster/core/projects/pending-writes';
+import { unitFactsOf, unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import type { UnitFacts } from '@muster/core/unit-facts/unit-facts';
 
 /** A unit as it is about to be stored. */
 export interface PendingUnitWrite {

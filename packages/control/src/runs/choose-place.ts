@@ -1,5 +1,7 @@
-import { holderAssignmentsOf, NotFoundError, parseUnitName, templateOf } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
+import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { NotFoundError } from '@muster/core/runtime/errors';
+import { parseUnitName, templateOf } from '@muster/core/unit-file/unit-name';
 import type { ExecTargetBody } from '@muster/protocol';
 import { RequestError } from '../common/errors.ts';
 

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { ApiError } from '@muster/client';
-import { messageOf } from '@muster/core';
-import type { ExecResult } from '@muster/core';
+import type { ExecResult } from '@muster/core/interfaces/exec';
+import { messageOf } from '@muster/core/runtime/errors';
 import { chooseCopyForRun } from './choose-place.ts';
 import { connectToRunner } from './reach-runner.ts';
 import type { RemoteRunContext } from './reach-runner.ts';

@@ -1,4 +1,6 @@
-import type { Assignment, Unit, UnitState } from '@muster/core';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Unit } from '@muster/core/model/unit';
+import type { UnitState } from '@muster/core/model/unit-state';
 
 /** The records of a unit that is active on m1: the unit, … */
 export const unit: Unit = {

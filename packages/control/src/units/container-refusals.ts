@@ -1,22 +1,16 @@
-import {
-  currentProjectRevision,
-  expandSpecifiers,
-  firstFewSentences,
-  groupBy,
-  isFileOfEnvironment,
-  isHolder,
-  lastOption,
-  matchesMachineOf,
-  optionValues,
-  parseMachineOf,
-  parseUnitName,
-  templateOrName,
-  tryParseUnitFile,
-  unitFactsOf,
-  unquote,
-  unsupportedKeyReason,
-} from '@muster/core';
-import type { ClusterSnapshot, DesiredState } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { isHolder } from '@muster/core/model/assignment';
+import type { DesiredState } from '@muster/core/model/unit';
+import { matchesMachineOf, parseMachineOf } from '@muster/core/options/machine-of';
+import { isFileOfEnvironment } from '@muster/core/projects/environment-variables';
+import { currentProjectRevision } from '@muster/core/projects/pending-writes';
+import { unsupportedKeyReason } from '@muster/core/quadlet/podman-version';
+import { unquote } from '@muster/core/quadlet/stored-text';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { firstFewSentences } from '@muster/core/text/first-few';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
+import { lastOption, optionValues, tryParseUnitFile } from '@muster/core/unit-file/parser';
+import { expandSpecifiers, parseUnitName, templateOrName } from '@muster/core/unit-file/unit-name';
 import { machinesForGlobalUnit } from '../render/global-machines.ts';
 
 /** A unit with one of its files. `project` is null if it belongs to none. */

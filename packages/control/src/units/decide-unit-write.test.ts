@@ -1,4 +1,4 @@
-import type { DesiredState, Unit } from '@muster/core';
+import type { DesiredState, Unit } from '@muster/core/model/unit';
 import { errorCodes } from '@muster/protocol/schemas/error-codes';
 import { decideUnitWrite } from './decide-unit-write.ts';
 import type { CheckedUnitRequest, UnitWriteContext } from './decide-unit-write.ts';

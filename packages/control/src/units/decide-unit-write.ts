@@ -1,21 +1,12 @@
-import {
-  bumpRestartCounter,
-  bumpRestartsOnMachines,
-  carryOverRerun,
-  isInactiveWhenDone,
-  tryParseUnitFile,
-  unitFactsOf,
-} from '@muster/core';
-import type {
-  ChangeFailure,
-  DesiredState,
-  Origin,
-  RestartCounters,
-  RollingUpdate,
-  Unit,
-  UnitWrite,
-} from '@muster/core';
-import type { KeptCopy } from '@muster/core/recovery';
+import type { UnitWrite } from '@muster/core/interfaces/unit-registry';
+import { bumpRestartCounter, bumpRestartsOnMachines, carryOverRerun } from '@muster/core/model/restart-counters';
+import type { RestartCounters } from '@muster/core/model/restart-counters';
+import type { ChangeFailure, RollingUpdate } from '@muster/core/model/rolling-update';
+import type { DesiredState, Origin, Unit } from '@muster/core/model/unit';
+import { isInactiveWhenDone } from '@muster/core/options/service-type';
+import type { KeptCopy } from '@muster/core/recovery/kept';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
+import { tryParseUnitFile } from '@muster/core/unit-file/parser';
 import { unitRefusal } from '../common/errors.ts';
 import type { UnitRefusal } from '../common/errors.ts';
 import { storedFailureOfUnitFile } from '../rolling-updates/failed-file.ts';

@@ -1,5 +1,6 @@
-import { unitFactsOf } from '@muster/core';
-import type { Origin, UnitRegistry, UnitWrite } from '@muster/core';
+import type { UnitRegistry, UnitWrite } from '@muster/core/interfaces/unit-registry';
+import type { Origin } from '@muster/core/model/unit';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 import type { DestroyResultBody } from '@muster/protocol';
 import { retryOnConflict } from '../common/retry.ts';
 import { renderOwningProject } from '../render/render.ts';

@@ -1,4 +1,4 @@
-import { VirtualClock } from '@muster/core/testing';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import type { WaitRequest } from '@muster/protocol';
 import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 import { waitByDirectPolling } from './direct-polling.ts';

@@ -1,6 +1,10 @@
-import { closestWordWithin, NotFoundError, shortList } from '@muster/core';
-import type { ClusterSnapshot, PlacementExplainer, UnitExplanation } from '@muster/core';
-import { isRestorePending, keptCopiesOf, keptCopyDifference } from '@muster/core/recovery';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { PlacementExplainer, UnitExplanation } from '@muster/core/interfaces/explainer';
+import { isRestorePending } from '@muster/core/recovery/restore';
+import { NotFoundError } from '@muster/core/runtime/errors';
+import { keptCopiesOf, keptCopyDifference } from '@muster/core/status/kept-copies';
+import { shortList } from '@muster/core/text/first-few';
+import { closestWordWithin } from '@muster/core/text/suggestions';
 import type { PlacementExplainBody, UnitsDryRunBody, UnitsDryRunRequest } from '@muster/protocol';
 import type { PlanningWriteContext } from '../common/context.ts';
 import { dryRunUnits } from './write-units.ts';

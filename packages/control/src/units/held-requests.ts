@@ -1,6 +1,6 @@
-import { fallbackOnError } from '@muster/core';
-import type { UnitRegistry } from '@muster/core';
-import { RestoreHeldError } from '@muster/core/recovery';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import { RestoreHeldError } from '@muster/core/recovery/restore';
+import { fallbackOnError } from '@muster/core/runtime/errors';
 import type { CheckedUnitRequest } from './decide-unit-write.ts';
 
 /** During the hold after a restore, units can only be stopped or unloaded. @throws {RestoreHeldError} */

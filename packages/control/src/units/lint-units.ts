@@ -1,5 +1,11 @@
-import { companionUnitNames, companionWarnings, tryParseUnitFile, withTimeout } from '@muster/core';
-import type { Clock, CompanionUnit, UnitFile, UnitLinter, UnitRegistry } from '@muster/core';
+import type { UnitLinter } from '@muster/core/interfaces/unit-linter';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import { companionUnitNames, companionWarnings } from '@muster/core/options/companions';
+import type { CompanionUnit } from '@muster/core/options/companions';
+import type { Clock } from '@muster/core/runtime/clock';
+import { withTimeout } from '@muster/core/runtime/timeout';
+import { tryParseUnitFile } from '@muster/core/unit-file/parser';
+import type { UnitFile } from '@muster/core/unit-file/parser';
 import type {
   ProjectPlanBody,
   ProjectApplyRequest,

@@ -1,4 +1,5 @@
-import type { Machine, UnitState } from '@muster/core';
+import type { Machine } from '@muster/core/model/machine';
+import type { UnitState } from '@muster/core/model/unit-state';
 import { openFakeRegistry } from '../../../registry/src/fake-registry.ts';
 import { MemoryStore } from '../../../registry/src/memory/memory-store.ts';
 import { assignment, state as up, unit } from '../testing/active-unit.ts';

@@ -1,6 +1,10 @@
 import { buffer } from 'node:stream/consumers';
-import { getOrCreate, realTimer, withTimeout } from '@muster/core';
-import type { ActiveAndSubState, UnitInspector, UnitRegistry, UnitState } from '@muster/core';
+import type { UnitInspector } from '@muster/core/interfaces/inspector';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import type { UnitState } from '@muster/core/model/unit-state';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { realTimer, withTimeout } from '@muster/core/runtime/timeout';
+import type { ActiveAndSubState } from '@muster/core/status/activity';
 import { findPeerApiUrl, getFromPeer } from '../common/peers.ts';
 import type { PeerContext } from '../common/peers.ts';
 

@@ -1,4 +1,6 @@
-import type { ClusterSnapshot, StickyPin, StickyPinFields, UnitFacts } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { StickyPin, StickyPinFields } from '@muster/core/model/pin';
+import type { UnitFacts } from '@muster/core/unit-facts/unit-facts';
 
 export function destroyedDataWarning(snapshot: ClusterSnapshot, pin: StickyPin): string {
   return `its data stay on ${pinnedMachineName(snapshot, pin)}, and only a unit of the same name returns to them`;

@@ -1,4 +1,6 @@
-import type { ClusterSnapshot, DataOperation, UnitRegistry } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import type { DataOperation } from '@muster/core/model/data-operation';
 import { RequestError } from '../common/errors.ts';
 import type { CheckedUnitRequest } from './decide-unit-write.ts';
 

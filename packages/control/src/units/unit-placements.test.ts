@@ -1,5 +1,8 @@
-import { unitFailureReason } from '@muster/core';
-import type { Assignment, ActiveAndSubState, Unit, UnitState } from '@muster/core';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Unit } from '@muster/core/model/unit';
+import type { UnitState } from '@muster/core/model/unit-state';
+import type { ActiveAndSubState } from '@muster/core/status/activity';
+import { unitFailureReason } from '@muster/core/status/failure-phrases';
 import { state as up } from '../testing/active-unit.ts';
 import { placementsOf } from './unit-placements.ts';
 

@@ -1,19 +1,15 @@
-import {
-  processActivityOf,
-  forEachLimited,
-  unitFailureReason,
-  hasCurrentCounters,
-  isServing,
-  waitsForTurn,
-} from '@muster/core';
-import type {
-  ActiveAndSubState,
-  Assignment,
-  Machine,
-  Unit,
-  UnitRegistry,
-  UnitState,
-} from '@muster/core';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Machine } from '@muster/core/model/machine';
+import { hasCurrentCounters } from '@muster/core/model/restart-counters';
+import { waitsForTurn } from '@muster/core/model/rolling-update';
+import type { Unit } from '@muster/core/model/unit';
+import type { UnitState } from '@muster/core/model/unit-state';
+import { forEachLimited } from '@muster/core/runtime/concurrency';
+import { processActivityOf } from '@muster/core/status/activity';
+import type { ActiveAndSubState } from '@muster/core/status/activity';
+import { isServing } from '@muster/core/status/condition';
+import { unitFailureReason } from '@muster/core/status/failure-phrases';
 import { viewCatchUpTimeoutMs } from '../common/retry.ts';
 import {
   currentHolderAssignments,

@@ -1,11 +1,9 @@
-import {
-  getOrCreate,
-  matchesMachineOf,
-  parseMachineOf,
-  parseUnitName,
-  unitFactsIn,
-} from '@muster/core';
-import type { ClusterSnapshot, Unit } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Unit } from '@muster/core/model/unit';
+import { matchesMachineOf, parseMachineOf } from '@muster/core/options/machine-of';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 
 type Content = Pick<Unit, 'name' | 'hash' | 'desiredState'>;
 

@@ -1,4 +1,6 @@
-import type { Assignment, Unit, UnitState } from '@muster/core';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Unit } from '@muster/core/model/unit';
+import type { UnitState } from '@muster/core/model/unit-state';
 import type { AwaitedUnitState } from '@muster/protocol';
 import { deriveCurrentState } from '../render/current-state.ts';
 import { assignment, state, unit } from '../testing/active-unit.ts';

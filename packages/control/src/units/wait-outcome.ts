@@ -1,18 +1,12 @@
-import {
-  processActivityOf,
-  healthCheckNote,
-  conditionOf,
-  drainingSubState,
-  unitFailureReason,
-  describeFlapping,
-  hasCurrentCounters,
-  isActive,
-  isDown,
-  unitRefusalReason,
-  waitsForTurn,
-} from '@muster/core';
-import type { Assignment, Machine, UnitState } from '@muster/core';
-import { describeDownload } from '@muster/core/files';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Machine } from '@muster/core/model/machine';
+import { hasCurrentCounters } from '@muster/core/model/restart-counters';
+import { waitsForTurn } from '@muster/core/model/rolling-update';
+import { drainingSubState, describeDownload } from '@muster/core/model/unit-state';
+import type { UnitState } from '@muster/core/model/unit-state';
+import { processActivityOf, isActive, isDown } from '@muster/core/status/activity';
+import { conditionOf, unitRefusalReason } from '@muster/core/status/condition';
+import { healthCheckNote, unitFailureReason, describeFlapping } from '@muster/core/status/failure-phrases';
 import type { WaitRequest } from '@muster/protocol';
 import { currentHolderAssignments, isStateUpToDate } from '../render/current-state.ts';
 import type { UnitWithCopies } from '../render/current-state.ts';

@@ -1,12 +1,9 @@
-import type {
-  Assignment,
-  ClusterSnapshot,
-  ClusterView,
-  Machine,
-  Unit,
-  UnitState,
-} from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Machine } from '@muster/core/model/machine';
+import type { Unit } from '@muster/core/model/unit';
+import type { UnitState } from '@muster/core/model/unit-state';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import type { WaitProgressLine, AwaitedUnitState } from '@muster/protocol';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
 import { assignment, state, unit } from '../testing/active-unit.ts';

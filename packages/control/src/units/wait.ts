@@ -1,18 +1,11 @@
-import {
-  linkSignals,
-  messageOf,
-  MusterError,
-  ReconcileLoop,
-  templateOf,
-  unitFactsIn,
-} from '@muster/core';
-import type {
-  ChangedRecords,
-  Clock,
-  ClusterSnapshot,
-  ClusterView,
-  PlacementExplainer,
-} from '@muster/core';
+import type { ChangedRecords, ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { PlacementExplainer } from '@muster/core/interfaces/explainer';
+import type { Clock } from '@muster/core/runtime/clock';
+import { messageOf, MusterError } from '@muster/core/runtime/errors';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
+import { linkSignals } from '@muster/core/runtime/signals';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import type { WaitProgressLine, WaitRequest } from '@muster/protocol';
 import { canGlobalUnitRun } from '../render/global-machines.ts';
 import { storedFailureOfUnitFile } from '../rolling-updates/failed-file.ts';

@@ -1,13 +1,11 @@
-import {
-  getOrCreate,
-  machinesOfGroup,
-  manualPage,
-  shortList,
-  templateOrName,
-  unitFactsIn,
-} from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
-import type { Digest } from '@muster/core/files';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Digest } from '@muster/core/model/bundle';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { manualPage } from '@muster/core/runtime/manual';
+import { shortList } from '@muster/core/text/first-few';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
+import { machinesOfGroup } from '@muster/core/updates/package-rollout';
 import type { ControlContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';
 import { tryMachinesInOrder } from '../files/ask-machines.ts';

@@ -1,5 +1,10 @@
-import { groupBy, isHolder, isSurgeName, templateOrName, unitFactsIn } from '@muster/core';
-import type { ClusterSnapshot, Unit } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { isHolder } from '@muster/core/model/assignment';
+import type { Unit } from '@muster/core/model/unit';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { isSurgeName } from '@muster/core/unit-file/surge-name';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import type { OsUpdatesBody } from '@muster/protocol';
 
 type Outdated = NonNullable<OsUpdatesBody['outdated']>;

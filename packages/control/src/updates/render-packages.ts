@@ -1,14 +1,11 @@
-import {
-  awaitedInstallation,
-  describeSoakFault,
-  isCordonedOrDraining,
-  rebootWindowState,
-  retryTimeOf,
-  undoRefusal,
-  unexercisedServices,
-  updateGroupOf,
-} from '@muster/core';
-import type { ClusterSnapshot, Machine, PackageUpdates, ReleaseUpgradeReport } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Machine } from '@muster/core/model/machine';
+import { isCordonedOrDraining } from '@muster/core/model/maintenance';
+import type { PackageUpdates, ReleaseUpgradeReport } from '@muster/core/model/package-updates';
+import { awaitedInstallation, describeSoakFault, unexercisedServices } from '@muster/core/updates/package-rollout';
+import { retryTimeOf, undoRefusal } from '@muster/core/updates/package-undo';
+import { updateGroupOf } from '@muster/core/updates/reboot-facts';
+import { rebootWindowState } from '@muster/core/updates/window';
 import type { OsUpdatesBody } from '@muster/protocol';
 
 type Row = OsUpdatesBody['machines'][number];

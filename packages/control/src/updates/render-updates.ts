@@ -1,17 +1,12 @@
-import {
-  unknownNextOsVersion,
-  updateGroupMetadataKey,
-  updateGroupOf,
-  rebootWindowState,
-} from '@muster/core';
-import type {
-  ClusterSnapshot,
-  PlacementExplainer,
-  Identity,
-  Machine,
-  RebootTask,
-  UpdateGroup,
-} from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { PlacementExplainer } from '@muster/core/interfaces/explainer';
+import type { Identity } from '@muster/core/model/access';
+import type { Machine } from '@muster/core/model/machine';
+import type { RebootTask } from '@muster/core/model/maintenance';
+import { unknownNextOsVersion, updateGroupMetadataKey } from '@muster/core/model/update';
+import type { UpdateGroup } from '@muster/core/model/update';
+import { updateGroupOf } from '@muster/core/updates/reboot-facts';
+import { rebootWindowState } from '@muster/core/updates/window';
 import type { OsUpdatesBody } from '@muster/protocol';
 import { renderMachineNames } from '../machines/machine-names.ts';
 import { renderDrainProgress } from '../render/drain.ts';

@@ -1,5 +1,5 @@
-import { usageHistoryShape } from '@muster/core';
-import type { UsageHistory, UsageSeries } from '@muster/core';
+import { usageHistoryShape } from '@muster/core/model/usage-history';
+import type { UsageHistory, UsageSeries } from '@muster/core/model/usage-history';
 import type { UsageHistoryBody } from '@muster/protocol';
 import { localHistoryResponse } from '@muster/protocol/schemas/history-schemas';
 import type { ControlContext } from '../common/context.ts';

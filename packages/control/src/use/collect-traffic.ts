@@ -1,6 +1,6 @@
-import { groupBy } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
-import { sumTrafficByMinute } from '@muster/core/routes';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { sumTrafficByMinute } from '@muster/core/model/traffic';
+import { groupBy } from '@muster/core/runtime/group-by';
 import type { TrafficBody } from '@muster/protocol';
 import { copyTrafficResponse, localTrafficResponse } from '@muster/protocol/schemas/use-schemas';
 import type { ControlContext } from '../common/context.ts';

@@ -1,5 +1,5 @@
-import type { ClockSkew } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import type { ClockSkew } from '@muster/core/model/machine';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { silentLog } from '../../../registry/src/fake-registry.ts';
 import { watchClockSkew } from './clock-watch.ts';
 

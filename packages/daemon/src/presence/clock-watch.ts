@@ -1,4 +1,6 @@
-import type { ClockAndLog, ClockSkew, Leader } from '@muster/core';
+import type { Leader } from '@muster/core/model/cluster';
+import type { ClockSkew } from '@muster/core/model/machine';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 
 interface ClockWatchOptions extends ClockAndLog {
   /** The id of this machine. */

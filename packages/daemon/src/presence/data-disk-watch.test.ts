@@ -1,5 +1,5 @@
 import { tmpdir } from 'node:os';
-import type { LowDataDisk } from '@muster/core';
+import type { LowDataDisk } from '@muster/core/model/machine';
 import { watchDataDisks } from './data-disk-watch.ts';
 
 type Options = Parameters<typeof watchDataDisks>[0];

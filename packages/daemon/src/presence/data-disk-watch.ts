@@ -1,7 +1,8 @@
 import type { StatsFs } from 'node:fs';
 import { stat, statfs } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
-import type { ClockAndLog, LowDataDisk } from '@muster/core';
+import type { LowDataDisk } from '@muster/core/model/machine';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 
 type Usage = Pick<StatsFs, 'bsize' | 'blocks' | 'bfree' | 'bavail' | 'files' | 'ffree'>;
 

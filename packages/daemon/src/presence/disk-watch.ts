@@ -1,8 +1,8 @@
 import { constants } from 'node:fs';
 import { access, rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { messageOf } from '@muster/core';
-import type { ClockAndLog } from '@muster/core';
+import { messageOf } from '@muster/core/runtime/errors';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import { CannotWriteError } from '@muster/systemd';
 
 interface DiskWatchOptions extends ClockAndLog {

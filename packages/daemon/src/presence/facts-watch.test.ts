@@ -1,4 +1,4 @@
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
 import type { MachineSelfReport } from '@muster/registry';
 import { createLog } from '../../../telemetry/src/log.ts';
 import { watchSystemChanges } from './facts-watch.ts';

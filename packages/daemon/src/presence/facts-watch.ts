@@ -1,5 +1,5 @@
 import { hostname, networkInterfaces } from 'node:os';
-import type { ClockAndLog } from '@muster/core';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import type { Config } from '@muster/host';
 import { readMachineAddress } from '@muster/host';
 import type { MachineSelfReport } from '@muster/registry';

@@ -1,8 +1,8 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { CheckpointStore } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import type { CheckpointStore } from '@muster/core/interfaces/local-state';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { FakeSystemd } from '@muster/systemd';
 import {
   announceDaemonStop,

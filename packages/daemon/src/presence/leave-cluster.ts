@@ -1,8 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { waitForUnitsAtShutdown } from '@muster/agent';
 import type { Agent, ShutdownWaitResult } from '@muster/agent';
-import { isDown, messageOf } from '@muster/core';
-import type { CheckpointStore, Clock, Log, Systemd } from '@muster/core';
+import type { CheckpointStore } from '@muster/core/interfaces/local-state';
+import type { Systemd } from '@muster/core/interfaces/systemd';
+import type { Clock } from '@muster/core/runtime/clock';
+import { messageOf } from '@muster/core/runtime/errors';
+import type { Log } from '@muster/core/runtime/log';
+import { isDown } from '@muster/core/status/activity';
 import type { Config } from '@muster/host';
 import { readMembership } from '@muster/host';
 import type { Registry } from '@muster/registry';

@@ -1,4 +1,6 @@
-import type { AgentRegistry, AgentSnapshot, Assignment, Clock } from '@muster/core';
+import type { AgentRegistry, AgentSnapshot } from '@muster/core/interfaces/agent-registry';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Clock } from '@muster/core/runtime/clock';
 import { createLog } from '../../../telemetry/src/log.ts';
 import { DisabledAgentEvictor } from './retirement.ts';
 

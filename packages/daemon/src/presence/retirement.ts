@@ -1,11 +1,8 @@
-import type {
-  AgentRegistry,
-  AgentSnapshot,
-  CheckpointStore,
-  ClockAndLog,
-  Systemd,
-} from '@muster/core';
-import { untilAborted } from '@muster/core';
+import type { AgentRegistry, AgentSnapshot } from '@muster/core/interfaces/agent-registry';
+import type { CheckpointStore } from '@muster/core/interfaces/local-state';
+import type { Systemd } from '@muster/core/interfaces/systemd';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { untilAborted } from '@muster/core/runtime/signals';
 
 interface RetirementOptions extends ClockAndLog {
   readonly registry: AgentRegistry;

@@ -1,4 +1,4 @@
-import type { Log } from '@muster/core';
+import type { Log } from '@muster/core/runtime/log';
 import { ConfigError } from '@muster/host';
 import type { readCapacity, readMachineAddress, Config, LiveConfigAndMachine } from '@muster/host';
 import type { MachineSelfReport } from '@muster/registry';

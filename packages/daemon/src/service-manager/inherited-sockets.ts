@@ -1,6 +1,6 @@
 import { readFileSync, readlinkSync } from 'node:fs';
 import type { InheritedSocket } from '@muster/api';
-import { MusterError } from '@muster/core';
+import { MusterError } from '@muster/core/runtime/errors';
 import type { Environment } from '@muster/host';
 import { errorCode } from '@muster/host';
 

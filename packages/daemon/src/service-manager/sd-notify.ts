@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import type { Log } from '@muster/core';
+import type { Log } from '@muster/core/runtime/log';
 import type { Environment } from '@muster/host';
 
 /** `runProgram` cannot be used here, because it removes NOTIFY_SOCKET from the environment. */

@@ -1,4 +1,4 @@
-import { VirtualClock } from '@muster/core/testing';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { StatusLine, formatStatusLine } from './status-line.ts';
 import type { StatusLineData } from './status-line.ts';
 

@@ -1,5 +1,5 @@
-import { pluralize } from '@muster/core';
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
+import { pluralize } from '@muster/core/text/quantities';
 import { lostAddressMessage } from '@muster/host';
 import type { SdNotifier } from './sd-notify.ts';
 

@@ -1,7 +1,9 @@
 import { existsSync } from 'node:fs';
 import type { StorageAnswer, StorageProbe } from '@muster/agent';
-import { backupSecretOf, tryOrNull } from '@muster/core';
-import type { BackupGroup, Log } from '@muster/core';
+import { backupSecretOf } from '@muster/core/data/backup-job';
+import type { BackupGroup } from '@muster/core/model/backup-group';
+import { tryOrNull } from '@muster/core/runtime/errors';
+import type { Log } from '@muster/core/runtime/log';
 import { runProgram } from '@muster/systemd';
 import askStorage from '../scripts/ask-storage.sh' with { type: 'text' };
 import directories from '../scripts/directories.sh' with { type: 'text' };

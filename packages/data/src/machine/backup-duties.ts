@@ -1,11 +1,9 @@
-import {
-  backupUnitsOf,
-  currentFactsOf,
-  isActive,
-  isServing,
-  mergeTimerHistory,
-} from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
+import { backupUnitsOf } from '@muster/core/data/backup-names';
+import { currentFactsOf } from '@muster/core/data/directories';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { isActive } from '@muster/core/status/activity';
+import { isServing } from '@muster/core/status/condition';
+import { mergeTimerHistory } from '@muster/core/unit-facts/timer-history';
 import type { BackupRecord } from './backup-records.ts';
 
 const minuteMs = 60_000;

@@ -1,7 +1,9 @@
 import { readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
-import { backupUnitsOf, tryOrNull } from '@muster/core';
-import type { BackupFault, SnapshotSummary } from '@muster/core';
-import { withoutUrlSecrets } from '@muster/core/recovery';
+import { backupUnitsOf } from '@muster/core/data/backup-names';
+import { withoutUrlSecrets } from '@muster/core/data/restic-env';
+import type { BackupFault } from '@muster/core/model/machine';
+import type { SnapshotSummary } from '@muster/core/model/timer';
+import { tryOrNull } from '@muster/core/runtime/errors';
 import { parseSnapshots, summarizeSnapshots } from '../operations/snapshots.ts';
 import type { ClusterIdentity } from '../operations/snapshots.ts';
 

@@ -1,16 +1,12 @@
 import { existsSync, statSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
-import {
-  backedUpDirectories,
-  backupSecretIn,
-  backupUnitsOf,
-  dataScriptDirectory,
-  messageOf,
-  tryOrNull,
-  unitsWithBackup,
-} from '@muster/core';
-import type { ClockAndLog, ClusterSnapshot, ClusterView, Machine } from '@muster/core';
+import { backedUpDirectories, backupSecretIn, dataScriptDirectory, unitsWithBackup } from '@muster/core/data/backup-job';
+import { backupUnitsOf } from '@muster/core/data/backup-names';
+import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { Machine } from '@muster/core/model/machine';
+import { messageOf, tryOrNull } from '@muster/core/runtime/errors';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import { runProgram } from '@muster/systemd';
 import { dueBackupDuty } from './backup-duties.ts';
 import type { BackupDuty } from './backup-duties.ts';

@@ -1,5 +1,5 @@
 import { readFile, stat } from 'node:fs/promises';
-import { publicStatePath } from '@muster/core';
+import { publicStatePath } from '@muster/core/data/directories';
 import { runProgram } from '@muster/systemd';
 
 /** This and the format of an entry must agree with `list_files` in backup.sh. */

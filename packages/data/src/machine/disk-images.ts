@@ -1,7 +1,10 @@
 import { existsSync, readFileSync, rmSync, statfsSync, statSync, writeFileSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
-import { messageOf, publicStatePath, tryOrNull } from '@muster/core';
-import type { CgroupCounters, DiskImage, ExistingDiskImage } from '@muster/core';
+import { publicStatePath } from '@muster/core/data/directories';
+import type { ExistingDiskImage } from '@muster/core/model/machine';
+import type { CgroupCounters } from '@muster/core/model/usage';
+import type { DiskImage } from '@muster/core/options/disk-max';
+import { messageOf, tryOrNull } from '@muster/core/runtime/errors';
 import { runProgram } from '@muster/systemd';
 import { diskImageScript } from '../scripts/disk-image-script.ts';
 import type { DiskImageStep } from '../scripts/disk-image-script.ts';

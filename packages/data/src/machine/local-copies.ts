@@ -1,8 +1,9 @@
 import { existsSync, lstatSync, opendirSync, readdirSync } from 'node:fs';
 import type { Stats } from 'node:fs';
 import { basename, dirname } from 'node:path';
-import { ConflictError, errorCodeOf } from '@muster/core';
-import type { DataCopy, DirectoryMeasurement, FoundDirectory } from '@muster/core';
+import type { DataCopy } from '@muster/core/data/copies';
+import type { DirectoryMeasurement, FoundDirectory } from '@muster/core/model/data-copy';
+import { ConflictError, errorCodeOf } from '@muster/core/runtime/errors';
 import { runProgram } from '@muster/systemd';
 import copies from '../scripts/copies.sh' with { type: 'text' };
 import directories from '../scripts/directories.sh' with { type: 'text' };

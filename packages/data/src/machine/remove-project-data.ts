@@ -1,4 +1,4 @@
-import { ConflictError } from '@muster/core';
+import { ConflictError } from '@muster/core/runtime/errors';
 import { runProgram } from '@muster/systemd';
 import directories from '../scripts/directories.sh' with { type: 'text' };
 import removeProject from '../scripts/remove-project.sh' with { type: 'text' };

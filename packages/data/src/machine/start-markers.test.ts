@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import type { BackupGroup } from '@muster/core';
+import type { BackupGroup } from '@muster/core/model/backup-group';
 import { BackedUpUnitStartMarkers } from './start-markers.ts';
 
 const unit = 'db.service';

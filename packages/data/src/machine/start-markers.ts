@@ -11,8 +11,8 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import type { LocalDataState, StartMarkerStore, StorageAnswer } from '@muster/agent';
-import { errorCodeOf, tryOrNull } from '@muster/core';
-import type { BackupGroup, UncheckedStart } from '@muster/core';
+import type { BackupGroup, UncheckedStart } from '@muster/core/model/backup-group';
+import { errorCodeOf, tryOrNull } from '@muster/core/runtime/errors';
 import { backupRecordDirectory } from './backup-records.ts';
 import { isProvenCopy } from './copy-proof.ts';
 import { imageFile, isMounted } from './disk-images.ts';

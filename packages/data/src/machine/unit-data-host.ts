@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import type { UnitDataHost } from '@muster/agent';
-import { dataScriptDirectory } from '@muster/core';
-import type { Log } from '@muster/core';
+import { dataScriptDirectory } from '@muster/core/data/backup-job';
+import type { Log } from '@muster/core/runtime/log';
 import { dumpServiceText } from '@muster/systemd';
 import { backupScript } from '../scripts/backup-script.ts';
 import { findImageMountPoints, mountDiskImage } from './disk-images.ts';

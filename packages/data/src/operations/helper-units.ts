@@ -1,11 +1,9 @@
-import {
-  CommandFailedError,
-  dataMoveHelperPrefix,
-  dataRestoreHelperPrefix,
-  optionValues,
-  parseUnitName,
-} from '@muster/core';
-import type { DataOperationState } from '@muster/core';
+import { dataRestoreHelperPrefix } from '@muster/core/data/backup-job';
+import type { DataOperationState } from '@muster/core/model/data-operation';
+import { dataMoveHelperPrefix } from '@muster/core/model/pin';
+import { CommandFailedError } from '@muster/core/runtime/command-errors';
+import { optionValues } from '@muster/core/unit-file/parser';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import type { StoredUnitFile } from './host.ts';
 import { initialState } from './state.ts';
 

@@ -1,5 +1,8 @@
-import { CommandFailedError } from '@muster/core';
-import type { Clock, DataOperationState, DesiredState, UnitFile } from '@muster/core';
+import type { DataOperationState } from '@muster/core/model/data-operation';
+import type { DesiredState } from '@muster/core/model/unit';
+import type { Clock } from '@muster/core/runtime/clock';
+import { CommandFailedError } from '@muster/core/runtime/command-errors';
+import type { UnitFile } from '@muster/core/unit-file/parser';
 import type {
   DataMovePlanBody,
   DataRestorePlanBody,

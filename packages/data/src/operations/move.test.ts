@@ -1,4 +1,4 @@
-import type { DataOperationState } from '@muster/core';
+import type { DataOperationState } from '@muster/core/model/data-operation';
 import { LockRefusedError, MachineAbsentError } from './host.ts';
 import type { DataOperationHost } from './host.ts';
 import { DataMove } from './move.ts';

@@ -1,13 +1,10 @@
-import {
-  CommandFailedError,
-  dataOperationCommand,
-  errorCodeOf,
-  escapeControls,
-  formatBytes,
-  messageOf,
-  optionValues,
-  publicStatePath,
-} from '@muster/core';
+import { publicStatePath } from '@muster/core/data/directories';
+import { dataOperationCommand } from '@muster/core/model/data-operation';
+import { CommandFailedError } from '@muster/core/runtime/command-errors';
+import { errorCodeOf, messageOf } from '@muster/core/runtime/errors';
+import { escapeControls } from '@muster/core/text/printable';
+import { formatBytes } from '@muster/core/text/quantities';
+import { optionValues } from '@muster/core/unit-file/parser';
 import type { DataMovePlanBody } from '@muster/protocol';
 import type { DataMoveStep } from '../scripts/move-script.ts';
 import { LockRefusedError, MachineAbsentError } from './host.ts';

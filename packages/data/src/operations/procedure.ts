@@ -1,11 +1,10 @@
-import {
-  CommandFailedError,
-  dataOperationCommand,
-  escapeControls,
-  isTriggerUnit,
-  messageOf,
-} from '@muster/core';
-import type { DataOperationState, DesiredState } from '@muster/core';
+import { dataOperationCommand } from '@muster/core/model/data-operation';
+import type { DataOperationState } from '@muster/core/model/data-operation';
+import type { DesiredState } from '@muster/core/model/unit';
+import { isTriggerUnit } from '@muster/core/options/companions';
+import { CommandFailedError } from '@muster/core/runtime/command-errors';
+import { messageOf } from '@muster/core/runtime/errors';
+import { escapeControls } from '@muster/core/text/printable';
 import { ContactLostError, StartFailedError } from './host.ts';
 import type { DataOperationHost, DataSteps } from './host.ts';
 import { timeStamp } from './state.ts';

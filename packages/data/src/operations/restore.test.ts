@@ -1,4 +1,4 @@
-import type { DataOperationState } from '@muster/core';
+import type { DataOperationState } from '@muster/core/model/data-operation';
 import type { DataOperationHost } from './host.ts';
 import { DataRestore } from './restore.ts';
 import { initialState } from './state.ts';

@@ -1,5 +1,8 @@
-import { CommandFailedError, escapeControls, messageOf, publicStatePath } from '@muster/core';
-import type { OriginalData } from '@muster/core';
+import { publicStatePath } from '@muster/core/data/directories';
+import type { OriginalData } from '@muster/core/model/data-operation';
+import { CommandFailedError } from '@muster/core/runtime/command-errors';
+import { messageOf } from '@muster/core/runtime/errors';
+import { escapeControls } from '@muster/core/text/printable';
 import type { DataRestorePlanBody } from '@muster/protocol';
 import type { DataRestoreStep } from '../scripts/restore-script.ts';
 import { StartFailedError } from './host.ts';

@@ -1,6 +1,10 @@
-import { CommandFailedError, escapeControls, publicStatePath } from '@muster/core';
-import type { DataOperationState, DiskImage, SnapshotRef, SnapshotSummary } from '@muster/core';
-import { isOwnHistory } from '@muster/core/recovery';
+import { publicStatePath } from '@muster/core/data/directories';
+import type { DataOperationState } from '@muster/core/model/data-operation';
+import type { SnapshotRef, SnapshotSummary } from '@muster/core/model/timer';
+import type { DiskImage } from '@muster/core/options/disk-max';
+import { isOwnHistory } from '@muster/core/recovery/restore';
+import { CommandFailedError } from '@muster/core/runtime/command-errors';
+import { escapeControls } from '@muster/core/text/printable';
 import type { DataRestorePlanBody } from '@muster/protocol';
 
 /** A complete snapshot in a unit's repository. */

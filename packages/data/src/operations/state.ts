@@ -1,4 +1,4 @@
-import type { DataOperationState, OriginalData } from '@muster/core';
+import type { DataOperationState, OriginalData } from '@muster/core/model/data-operation';
 
 /** Formats ms since the epoch for the name of a directory: `20270101T120000Z`. */
 export function timeStamp(now: number): string {

@@ -1,6 +1,8 @@
 import type { RemoteRun } from '@muster/client';
-import { abortable, CommandFailedError, escapeControls, linkSignals } from '@muster/core';
-import type { ExecRequest } from '@muster/core';
+import type { ExecRequest } from '@muster/core/interfaces/exec';
+import { CommandFailedError } from '@muster/core/runtime/command-errors';
+import { abortable, linkSignals } from '@muster/core/runtime/signals';
+import { escapeControls } from '@muster/core/text/printable';
 import type { ExecTargetBody } from '@muster/protocol';
 import { dataMoveScript } from '../scripts/move-script.ts';
 import { dataRestoreScript } from '../scripts/restore-script.ts';

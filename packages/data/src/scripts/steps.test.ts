@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process';
-import { dataScriptDirectory, podmanVolumePath } from '@muster/core';
+import { dataScriptDirectory } from '@muster/core/data/backup-job';
+import { podmanVolumePath } from '@muster/core/quadlet/mounts';
 import { backupScript } from './backup-script.ts';
 import { diskImageScript, diskImageSteps } from './disk-image-script.ts';
 import { dataMoveScript, dataMoveSteps } from './move-script.ts';

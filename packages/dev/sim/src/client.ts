@@ -1,6 +1,8 @@
 import { writeUnits } from '@muster/control/units/write-units';
-import { bumpRestartCounter } from '@muster/core';
-import type { Clock, Unit, UnitRegistry } from '@muster/core';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import { bumpRestartCounter } from '@muster/core/model/restart-counters';
+import type { Unit } from '@muster/core/model/unit';
+import type { Clock } from '@muster/core/runtime/clock';
 import type { Directory } from './changes/directory.ts';
 import { isProjectRequest, requestForProject } from './changes/project-requests.ts';
 import type { LastRequests } from './checks/last-requests.ts';

@@ -3,7 +3,8 @@ import { requestUnitMove } from '@muster/control/machines/move-unit';
 import { forgetMachine } from '@muster/control/machines/write-losses';
 import { writeCordon, requestDrain } from '@muster/control/machines/write-maintenance';
 import { requestReboot } from '@muster/control/updates/write-reboot';
-import type { Clock, UnitRegistry } from '@muster/core';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import type { Clock } from '@muster/core/runtime/clock';
 import { createExplainer } from '@muster/scheduler';
 import type { Operation } from './plan.ts';
 

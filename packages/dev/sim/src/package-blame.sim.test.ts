@@ -1,6 +1,6 @@
 import { requestDrain, writeCordon } from '@muster/control/machines/write-maintenance';
 import { requestReboot } from '@muster/control/updates/write-reboot';
-import type { PackageUpdates } from '@muster/core';
+import type { PackageUpdates } from '@muster/core/model/package-updates';
 import { withUpdateDefect } from './faults/planted.ts';
 import type { UpdateDefect } from './faults/planted.ts';
 import { PackageCluster } from './in-memory/package-cluster.ts';

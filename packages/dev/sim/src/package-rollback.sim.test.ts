@@ -1,6 +1,6 @@
 import { writeCordon } from '@muster/control/machines/write-maintenance';
 import { requestReboot } from '@muster/control/updates/write-reboot';
-import { isRecoveringFromUpdate } from '@muster/core';
+import { isRecoveringFromUpdate } from '@muster/core/updates/package-undo';
 import { PackageCluster } from './in-memory/package-cluster.ts';
 import { Random } from './random.ts';
 

@@ -1,4 +1,4 @@
-import type { DesiredState } from '@muster/core';
+import type { DesiredState } from '@muster/core/model/unit';
 import { versions } from './changes/shop.ts';
 import type { Shop } from './changes/shop.ts';
 import type { Random } from './random.ts';

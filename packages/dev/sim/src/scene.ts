@@ -1,4 +1,4 @@
-import type { VirtualClock } from '@muster/core/testing';
+import type { VirtualClock } from '@muster/core/testing/virtual-clock';
 import type { MemoryStore } from '@muster/registry';
 import type { Programs } from './changes/programs.ts';
 import type { Checker } from './checks/checker.ts';

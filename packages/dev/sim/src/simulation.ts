@@ -1,4 +1,4 @@
-import { VirtualClock } from '@muster/core/testing';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { eventKey, MemoryStore } from '@muster/registry';
 import { ChangeCheckers } from './changes/change-checkers.ts';
 import { Directory } from './changes/directory.ts';

@@ -1,4 +1,4 @@
-import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
+import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import type { Random } from './random.ts';
 
 /**

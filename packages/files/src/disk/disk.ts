@@ -1,6 +1,7 @@
 import { Worker } from 'node:worker_threads';
 import type { MessagePort } from 'node:worker_threads';
-import { errorCodeOf, Mutex } from '@muster/core';
+import { Mutex } from '@muster/core/runtime/concurrency';
+import { errorCodeOf } from '@muster/core/runtime/errors';
 import { createDiskOperations } from './operations.ts';
 import type { DiskOperations } from './operations.ts';
 

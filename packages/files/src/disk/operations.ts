@@ -1,5 +1,5 @@
 import type * as Fs from 'node:fs';
-import type { ManifestEntry } from '@muster/core/files';
+import type { ManifestEntry } from '@muster/core/files/manifest';
 
 /** A byte range of a file. The slices of one call follow each other in the shared buffer. */
 export interface FileSlice {

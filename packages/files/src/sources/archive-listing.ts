@@ -1,7 +1,7 @@
 import { posix } from 'node:path';
 import type { EntryData } from 'tar/core/raw';
-import { formatBytes } from '@muster/core';
-import { bundleLimits } from '@muster/core/files';
+import { bundleLimits } from '@muster/core/files/manifest';
+import { formatBytes } from '@muster/core/text/quantities';
 import { emptySourceEntry, ignoreFileName, maxIgnoreFileBytes } from './listing.ts';
 import type { FileSourceEntry, FileSourceListing, ReadProgress } from './listing.ts';
 import { FileSourceError, tooLargeError } from './source-errors.ts';

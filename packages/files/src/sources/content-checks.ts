@@ -1,5 +1,5 @@
 import { constants, gunzipSync } from 'node:zlib';
-import { tryOrNull } from '@muster/core';
+import { tryOrNull } from '@muster/core/runtime/errors';
 
 /** Larger files are not scanned. No private key with its chain, or LFS pointer, is that big. */
 export const maxSecretScanBytes = 64 * 1024;

@@ -1,4 +1,4 @@
-import { groupBy } from '@muster/core';
+import { groupBy } from '@muster/core/runtime/group-by';
 
 /** A compiled program or library in a bundle. */
 export interface ProgramFile {

@@ -1,4 +1,4 @@
-import { decodeText } from '@muster/core';
+import { decodeText } from '@muster/core/text/decode-text';
 
 /** The rules of a `.musterignore`. */
 export interface IgnoreRules {

@@ -2,7 +2,8 @@ import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import { Header, Parser, Pax } from 'tar/core/raw';
 import type { EntryData } from 'tar/core/raw';
-import { formatBytes, errorCodeOf } from '@muster/core';
+import { errorCodeOf } from '@muster/core/runtime/errors';
+import { formatBytes } from '@muster/core/text/quantities';
 import { isUtf8Name } from './listing.ts';
 import { FileSourceError, tooLargeError } from './source-errors.ts';
 

@@ -1,8 +1,10 @@
 import { createHash, hash } from 'node:crypto';
 import { posix } from 'node:path';
-import { describeFsError, formatBytes, InvalidInputError } from '@muster/core';
-import { makeManifest, symlinkLeavesBundle, bundleLimits } from '@muster/core/files';
-import type { Manifest, ManifestEntry } from '@muster/core/files';
+import { makeManifest, symlinkLeavesBundle, bundleLimits } from '@muster/core/files/manifest';
+import type { Manifest, ManifestEntry } from '@muster/core/files/manifest';
+import { InvalidInputError } from '@muster/core/runtime/errors';
+import { describeFsError } from '@muster/core/runtime/file-problem';
+import { formatBytes } from '@muster/core/text/quantities';
 import type { FileChunkReader } from '../stream/pack.ts';
 import {
   hasEmbeddedPrivateKey,

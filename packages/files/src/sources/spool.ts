@@ -11,7 +11,8 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describeFsError, succeeds } from '@muster/core';
+import { succeeds } from '@muster/core/runtime/errors';
+import { describeFsError } from '@muster/core/runtime/file-problem';
 import { readChunkBytes } from './listing.ts';
 import { FileSourceError } from './source-errors.ts';
 

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { formatBytes } from '@muster/core';
+import { formatBytes } from '@muster/core/text/quantities';
 import { listTarArchive } from './archive-listing.ts';
 import { ignoreFileName } from './listing.ts';
 import type { ReadProgress } from './listing.ts';

@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { selectedFiles, buildSelection } from '@muster/core/files';
+import { selectedFiles, buildSelection } from '@muster/core/files/selection';
 import { add, digestAt, never, noise, bundleOf, useStores } from '../testing/test-store.ts';
 
 const stores = useStores();

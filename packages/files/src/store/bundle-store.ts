@@ -1,23 +1,15 @@
 import { setMaxListeners } from 'node:events';
-import { abortable, linkSignals, Listeners, NotFoundError } from '@muster/core';
-import type { Log, Unsubscribe } from '@muster/core';
-import {
-  FilesMismatchError,
-  FilesNoSpaceError,
-  selectedFiles,
-  buildSelection,
-} from '@muster/core/files';
-import type {
-  AddBundleOptions,
-  Digest,
-  FileEntry,
-  BundleContentStream,
-  Manifest,
-  ManifestEntry,
-  FileSelection,
-  GzipLevel,
-  BundleStore,
-} from '@muster/core/files';
+import { FilesMismatchError, FilesNoSpaceError } from '@muster/core/files/errors';
+import type { FileEntry, Manifest, ManifestEntry } from '@muster/core/files/manifest';
+import { selectedFiles, buildSelection } from '@muster/core/files/selection';
+import type { FileSelection } from '@muster/core/files/selection';
+import type { AddBundleOptions, BundleContentStream, GzipLevel, BundleStore } from '@muster/core/interfaces/bundle-store';
+import type { Digest } from '@muster/core/model/bundle';
+import type { Unsubscribe } from '@muster/core/runtime/clock';
+import { NotFoundError } from '@muster/core/runtime/errors';
+import { Listeners } from '@muster/core/runtime/listeners';
+import type { Log } from '@muster/core/runtime/log';
+import { abortable, linkSignals } from '@muster/core/runtime/signals';
 import { DiskIoThread, hasErrorCode } from '../disk/disk.ts';
 import { inflate } from '../stream/inflate.ts';
 import { fileMismatchError, gzipChunks } from '../stream/pack.ts';

@@ -1,8 +1,9 @@
 import { constants } from 'node:fs';
 import { open, readdir, readFile, rename, rm } from 'node:fs/promises';
-import { InvalidInputError, fallbackOnErrorCodes } from '@muster/core';
-import { isDigest, parseManifest } from '@muster/core/files';
-import type { Digest, FileEntry, Manifest, ManifestEntry } from '@muster/core/files';
+import { isDigest, parseManifest } from '@muster/core/files/manifest';
+import type { FileEntry, Manifest, ManifestEntry } from '@muster/core/files/manifest';
+import type { Digest } from '@muster/core/model/bundle';
+import { InvalidInputError, fallbackOnErrorCodes } from '@muster/core/runtime/errors';
 import { splitDiskBatches, diskBatchLimits, hasErrorCode } from '../disk/disk.ts';
 import type { DiskIoThread } from '../disk/disk.ts';
 import type { FsEntryToCreate } from '../disk/operations.ts';

@@ -1,6 +1,7 @@
 import * as fs from 'node:fs';
 import { join } from 'node:path';
-import { makeManifest, selectedFiles, buildSelection } from '@muster/core/files';
+import { makeManifest } from '@muster/core/files/manifest';
+import { selectedFiles, buildSelection } from '@muster/core/files/selection';
 import {
   add,
   collect,

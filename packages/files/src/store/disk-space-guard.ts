@@ -1,6 +1,6 @@
 import { statfs } from 'node:fs/promises';
-import { formatBytes } from '@muster/core';
-import { FilesNoSpaceError } from '@muster/core/files';
+import { FilesNoSpaceError } from '@muster/core/files/errors';
+import { formatBytes } from '@muster/core/text/quantities';
 
 export interface SpaceNeeded {
   readonly bytes: number;

@@ -1,8 +1,9 @@
 import { hash } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { makeManifest } from '@muster/core/files';
-import type { FileEntry, FileSelection } from '@muster/core/files';
+import { makeManifest } from '@muster/core/files/manifest';
+import type { FileEntry } from '@muster/core/files/manifest';
+import type { FileSelection } from '@muster/core/files/selection';
 import { silentLog } from '../../../registry/src/fake-registry.ts';
 import { openBundleStore } from './bundle-store.ts';
 

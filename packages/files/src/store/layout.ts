@@ -1,8 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
-import { InvalidInputError } from '@muster/core';
-import { isDigest } from '@muster/core/files';
-import type { Digest, FileEntry } from '@muster/core/files';
+import { isDigest } from '@muster/core/files/manifest';
+import type { FileEntry } from '@muster/core/files/manifest';
+import type { Digest } from '@muster/core/model/bundle';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 
 /** The paths of the folders and files in a bundle store. */
 export class BundleStorePaths {

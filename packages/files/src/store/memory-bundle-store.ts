@@ -1,9 +1,12 @@
-import { Listeners, NotFoundError } from '@muster/core';
-import type { Clock, Unsubscribe } from '@muster/core';
-import { FilesMismatchError, FilesNoSpaceError } from '@muster/core/files';
-import { selectedFiles, buildSelection } from '@muster/core/files';
-import type { AddBundleOptions, Digest, FileEntry, BundleContentStream } from '@muster/core/files';
-import type { Manifest, FileSelection, BundleStore } from '@muster/core/files';
+import { FilesMismatchError, FilesNoSpaceError } from '@muster/core/files/errors';
+import type { FileEntry, Manifest } from '@muster/core/files/manifest';
+import { selectedFiles, buildSelection } from '@muster/core/files/selection';
+import type { FileSelection } from '@muster/core/files/selection';
+import type { AddBundleOptions, BundleContentStream, BundleStore } from '@muster/core/interfaces/bundle-store';
+import type { Digest } from '@muster/core/model/bundle';
+import type { Clock, Unsubscribe } from '@muster/core/runtime/clock';
+import { NotFoundError } from '@muster/core/runtime/errors';
+import { Listeners } from '@muster/core/runtime/listeners';
 
 const hashBytes = 64;
 const pieceBytes = 64 * 1024;

@@ -1,6 +1,6 @@
 import { rm } from 'node:fs/promises';
-import { getOrCreate } from '@muster/core';
-import type { FileEntry } from '@muster/core/files';
+import type { FileEntry } from '@muster/core/files/manifest';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { splitDiskBatches, diskBatchLimits } from '../disk/disk.ts';
 import type { DiskIoThread } from '../disk/disk.ts';
 import type { FileSliceWrite, MtimeUpdate } from '../disk/operations.ts';

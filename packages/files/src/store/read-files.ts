@@ -1,4 +1,4 @@
-import type { FileEntry } from '@muster/core/files';
+import type { FileEntry } from '@muster/core/files/manifest';
 import { diskBatchLimits } from '../disk/disk.ts';
 import type { DiskIoThread } from '../disk/disk.ts';
 import { FileHasher } from '../stream/file-hasher.ts';

@@ -1,8 +1,9 @@
 import { readdirSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { makeManifest } from '@muster/core/files';
-import type { Manifest, BundleStore } from '@muster/core/files';
+import { makeManifest } from '@muster/core/files/manifest';
+import type { Manifest } from '@muster/core/files/manifest';
+import type { BundleStore } from '@muster/core/interfaces/bundle-store';
 import { add, digestAt, gate, bundleOf, useStores } from '../testing/test-store.ts';
 
 const stores = useStores();

@@ -1,7 +1,8 @@
 import { createGunzip } from 'node:zlib';
-import { abortable, messageOf } from '@muster/core';
-import { FilesMismatchError } from '@muster/core/files';
-import type { FileEntry } from '@muster/core/files';
+import { FilesMismatchError } from '@muster/core/files/errors';
+import type { FileEntry } from '@muster/core/files/manifest';
+import { messageOf } from '@muster/core/runtime/errors';
+import { abortable } from '@muster/core/runtime/signals';
 
 /**
  * Decompresses the chunks of a `BundleContentStream`, and reads no more than `files` can need. If

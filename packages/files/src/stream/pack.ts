@@ -1,7 +1,8 @@
 import { pipeline } from 'node:stream';
 import { createGzip } from 'node:zlib';
-import { FilesMismatchError } from '@muster/core/files';
-import type { FileEntry, GzipLevel } from '@muster/core/files';
+import { FilesMismatchError } from '@muster/core/files/errors';
+import type { FileEntry } from '@muster/core/files/manifest';
+import type { GzipLevel } from '@muster/core/interfaces/bundle-store';
 import { FileHasher } from './file-hasher.ts';
 
 /** Returns the content of a file in pieces, which the caller may keep. */

@@ -2,15 +2,12 @@ import { createHash } from 'node:crypto';
 import { lstatSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Log } from '@muster/core';
-import { makeManifest, selectedFiles } from '@muster/core/files';
-import type {
-  BundleContentStream,
-  Manifest,
-  ManifestEntry,
-  FileSelection,
-  BundleStore,
-} from '@muster/core/files';
+import { makeManifest } from '@muster/core/files/manifest';
+import type { Manifest, ManifestEntry } from '@muster/core/files/manifest';
+import { selectedFiles } from '@muster/core/files/selection';
+import type { FileSelection } from '@muster/core/files/selection';
+import type { BundleContentStream, BundleStore } from '@muster/core/interfaces/bundle-store';
+import type { Log } from '@muster/core/runtime/log';
 import { openBundleStore, gzipFileStream } from '../index.ts';
 
 /** Contents by path. A name that ends with `*` is executable, and a text `-> X` is a link. */

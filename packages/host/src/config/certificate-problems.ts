@@ -1,7 +1,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { createSecureContext } from 'node:tls';
-import { messageOf } from '@muster/core';
+import { messageOf } from '@muster/core/runtime/errors';
 import { readFileWithSizeLimit } from '../runtime/read-file.ts';
 import type { ConfigKey } from './config-keys.ts';
 import type { Config } from './config-model.ts';

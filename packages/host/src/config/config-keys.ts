@@ -1,4 +1,4 @@
-import { closestWord } from '@muster/core';
+import { closestWord } from '@muster/core/text/suggestions';
 import {
   ageRecipientFormat,
   booleanFormat,

@@ -1,4 +1,5 @@
-import type { ResourceAmount, Metadata } from '@muster/core';
+import type { Metadata } from '@muster/core/model/machine';
+import type { ResourceAmount } from '@muster/core/text/quantities';
 import type { ListenAddress } from './config-values.ts';
 import type { Membership, tlsPaths } from './membership.ts';
 

@@ -1,4 +1,4 @@
-import { yamlAliasTargets, yamlLimitProblem } from '@muster/core';
+import { yamlAliasTargets, yamlLimitProblem } from '@muster/core/text/yaml-limits';
 import * as yaml from 'yaml';
 import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument, visit } from 'yaml';
 import type { Document, Node } from 'yaml';

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { isAbsolute, normalize } from 'node:path';
-import { canonicalSize, parseByteAmount, parseMilliCpus } from '@muster/core';
-import type { ResourceAmount } from '@muster/core';
+import { canonicalSize, parseByteAmount, parseMilliCpus } from '@muster/core/text/quantities';
+import type { ResourceAmount } from '@muster/core/text/quantities';
 
 /**
  * Parses one type of configuration value. `parse` returns null for an invalid text. `expected`

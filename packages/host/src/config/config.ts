@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { decodeLeniently, decodeText, MusterError, TextEncodingError } from '@muster/core';
+import { MusterError, TextEncodingError } from '@muster/core/runtime/errors';
+import { decodeLeniently, decodeText } from '@muster/core/text/decode-text';
 import type { ConfigKey } from './config-keys.ts';
 import type { Config } from './config-model.ts';
 import { isDamagedInCommentsOnly } from './config-sources.ts';

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
-import { isJsonObject } from '@muster/core';
+import { isJsonObject } from '@muster/core/text/json-fields';
 import { errorCode } from '../runtime/error-code.ts';
 
 export const ports = { api: 7450, etcd: 7451, peers: 7452 } as const;

@@ -1,4 +1,5 @@
-import type { Clock, Log } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
+import type { Log } from '@muster/core/runtime/log';
 import type { MachineSelfReport } from '@muster/registry';
 import type { Config } from './config-model.ts';
 import type { Environment } from './config-sources.ts';

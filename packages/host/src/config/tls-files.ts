@@ -1,5 +1,5 @@
 import type { TlsMaterial } from '@muster/control/common/peers';
-import { decodeLeniently } from '@muster/core';
+import { decodeLeniently } from '@muster/core/text/decode-text';
 import { readFileWithSizeLimit } from '../runtime/read-file.ts';
 import type { ApiTlsPaths, EtcdTls } from './config-model.ts';
 

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { MusterError } from '@muster/core';
+import { MusterError } from '@muster/core/runtime/errors';
 import { runProgram } from '@muster/systemd';
 import { errorCode } from '../runtime/error-code.ts';
 

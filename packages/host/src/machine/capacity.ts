@@ -1,6 +1,7 @@
 import { statfs } from 'node:fs/promises';
 import { cpus, totalmem } from 'node:os';
-import type { ResourceAmount, Capacity } from '@muster/core';
+import type { Capacity } from '@muster/core/model/machine';
+import type { ResourceAmount } from '@muster/core/text/quantities';
 import { readFileIfPresent } from '../state-files/atomic-file.ts';
 import type { Config } from '../config/config-model.ts';
 

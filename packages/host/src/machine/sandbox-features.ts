@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import type { Machine } from '@muster/core';
+import type { Machine } from '@muster/core/model/machine';
 
 type SandboxGaps = Pick<Machine, 'cannotConfine' | 'lacksPortFilter'>;
 

@@ -1,6 +1,6 @@
 import { openSync, readSync } from 'node:fs';
-import { realTimer } from '@muster/core';
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
+import { realTimer } from '@muster/core/runtime/timeout';
 
 /** Creates the real clock. It keeps one file open until the process ends. */
 export function createClock(): Clock {

@@ -1,4 +1,4 @@
-import { MusterError } from '@muster/core';
+import { MusterError } from '@muster/core/runtime/errors';
 import * as systemd from '@muster/systemd';
 
 class ProgramError extends MusterError {

@@ -1,7 +1,8 @@
 import { mkdtemp, readFile, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Assignment, Log } from '@muster/core';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Log } from '@muster/core/runtime/log';
 import { MemoryIdentityStore } from '@muster/registry';
 import { AssignmentFile } from './assignment-file.ts';
 import type { AssignmentFileOwner } from './assignment-file.ts';

@@ -1,4 +1,4 @@
-import { fallbackOnErrorCodes } from '@muster/core';
+import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
 import { randomUUID } from 'node:crypto';
 import { open, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';

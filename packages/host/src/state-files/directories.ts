@@ -1,6 +1,6 @@
 import { constants } from 'node:fs';
 import { access, mkdir } from 'node:fs/promises';
-import { MusterError, fallbackOnErrorCodes } from '@muster/core';
+import { MusterError, fallbackOnErrorCodes } from '@muster/core/runtime/errors';
 import type { Config } from '../config/config-model.ts';
 import { errorCode } from '../runtime/error-code.ts';
 

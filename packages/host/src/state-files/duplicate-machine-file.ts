@@ -1,6 +1,6 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Log } from '@muster/core';
+import type { Log } from '@muster/core/runtime/log';
 import { recordFile } from './state-file.ts';
 import type { StateFile } from './state-file.ts';
 

@@ -1,6 +1,6 @@
 import { closeSync, existsSync, ftruncateSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { MusterError, succeeds } from '@muster/core';
+import { MusterError, succeeds } from '@muster/core/runtime/errors';
 import { runProgram } from '@muster/systemd';
 import { errorCode } from '../runtime/error-code.ts';
 

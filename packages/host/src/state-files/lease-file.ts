@@ -1,7 +1,8 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isJsonObject } from '@muster/core';
-import type { SavedMachineLease, LeaseDiskStore, Log } from '@muster/core';
+import type { SavedMachineLease, LeaseDiskStore } from '@muster/core/interfaces/local-state';
+import type { Log } from '@muster/core/runtime/log';
+import { isJsonObject } from '@muster/core/text/json-fields';
 import type { Config } from '../config/config-model.ts';
 import { StateFile, StateFileDamagedError, RetryableWriteQueue } from './state-file.ts';
 

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
-import { isJsonObject } from '@muster/core';
-import type { KeptUnitFileStore, KeptUnitFile } from '@muster/core/recovery';
-import type { NumberMapStore } from '@muster/core/routes';
-import type { Log } from '@muster/core';
+import type { NumberMapStore } from '@muster/core/interfaces/unit-ports';
+import type { KeptUnitFileStore, KeptUnitFile } from '@muster/core/recovery/kept';
+import type { Log } from '@muster/core/runtime/log';
+import { isJsonObject } from '@muster/core/text/json-fields';
 import { StateFile } from './state-file.ts';
 
 /** Stores a number for each name, such as a unit's port of `Ports=auto`. A damaged file is ignored. */

@@ -1,5 +1,7 @@
-import { MusterError, parseRecord, Mutex } from '@muster/core';
-import type { JsonFields } from '@muster/core';
+import { Mutex } from '@muster/core/runtime/concurrency';
+import { MusterError } from '@muster/core/runtime/errors';
+import { parseRecord } from '@muster/core/text/json-fields';
+import type { JsonFields } from '@muster/core/text/json-fields';
 import { readFileIfPresent, writeFileAtomically } from './atomic-file.ts';
 import { isDiskFullError, overwriteJsonInPlace } from './disk-full.ts';
 

@@ -1,7 +1,7 @@
 import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Log } from '@muster/core';
+import type { Log } from '@muster/core/runtime/log';
 import { prepareDirectories } from './directories.ts';
 import { EtcdIdentityFile } from './store-identity-file.ts';
 import { MachineLeaseFile } from './lease-file.ts';

@@ -1,6 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { EtcdIdentityRecord, EtcdIdentityStore, JsonFields } from '@muster/core';
+import type { EtcdIdentityRecord, EtcdIdentityStore } from '@muster/core/interfaces/local-state';
+import type { JsonFields } from '@muster/core/text/json-fields';
 import { StateFileDamagedError, recordFile } from './state-file.ts';
 import type { StateFile } from './state-file.ts';
 

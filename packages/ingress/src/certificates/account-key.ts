@@ -1,5 +1,5 @@
 import { createHmac, createPublicKey, hash, sign } from 'node:crypto';
-import type { ExternalAccount } from '@muster/core/routes';
+import type { ExternalAccount } from '@muster/core/routes/external-account';
 
 /** Returns the public key as a JWK, with its fields in the order that RFC 7638 demands. */
 function publicJwkOf(key: string): object {

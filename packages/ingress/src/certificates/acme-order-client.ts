@@ -1,12 +1,10 @@
 import { httpRequestOnce } from '@muster/client';
 import type { HttpResponse } from '@muster/client';
-import { backoffMs, messageOf } from '@muster/core';
-import type { Clock } from '@muster/core';
-import {
-  acmeAccountCredential,
-  acmeRootCredential,
-  parseExternalAccount,
-} from '@muster/core/routes';
+import { acmeAccountCredential, acmeRootCredential } from '@muster/core/model/credential';
+import { parseExternalAccount } from '@muster/core/routes/external-account';
+import { backoffMs } from '@muster/core/runtime/backoff';
+import type { Clock } from '@muster/core/runtime/clock';
+import { messageOf } from '@muster/core/runtime/errors';
 import { errorCode } from '@muster/host';
 import { signAccountBinding, signAcmeRequest } from './account-key.ts';
 import { errorFromResponse, parseAcmeResponse, parseRetryAfter } from './acme-responses.ts';

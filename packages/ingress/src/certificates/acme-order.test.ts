@@ -3,7 +3,7 @@ import { createServer } from 'node:https';
 import type { Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
-import type { CaKeyPair } from '@muster/core';
+import type { CaKeyPair } from '@muster/core/model/access';
 import {
   createKey,
   createRouteCa,

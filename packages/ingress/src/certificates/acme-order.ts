@@ -1,5 +1,5 @@
 import type { HttpResponse } from '@muster/client';
-import type { JsonFields } from '@muster/core';
+import type { JsonFields } from '@muster/core/text/json-fields';
 import { createDomainCsr, createKey } from '@muster/trust';
 import { acmeErrorText, hasNonNullField, parseAcmeResponse } from './acme-responses.ts';
 import { AcmeOrderClient, isAcmeProblem, locationHeaderOf } from './acme-order-client.ts';

@@ -1,6 +1,6 @@
 import type { HttpResponse } from '@muster/client';
-import { parseRecord } from '@muster/core';
-import type { JsonFields } from '@muster/core';
+import { parseRecord } from '@muster/core/text/json-fields';
+import type { JsonFields } from '@muster/core/text/json-fields';
 import { AcmeError } from './issuers.ts';
 
 /** Parses the JSON body of a response from the CA. @throws {AcmeError} if it is malformed */

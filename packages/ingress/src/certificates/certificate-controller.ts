@@ -1,20 +1,16 @@
-import {
-  linkSignals,
-  messageOf,
-  ReconcileLoop,
-  StoreUnavailableError,
-  untilSnapshot,
-  warnOnce,
-} from '@muster/core';
-import type { ClockAndLog, ClusterSnapshot, ClusterView, Leadership } from '@muster/core';
-import { isRestorePending } from '@muster/core/recovery';
-import {
-  acmeAccountCredential,
-  acmeRootCredential,
-  findProxyUnit,
-  hostCredentialName,
-} from '@muster/core/routes';
-import type { RouteCertificate, RouteHost } from '@muster/core/routes';
+import { untilSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { Leadership } from '@muster/core/interfaces/leadership';
+import { acmeAccountCredential, acmeRootCredential } from '@muster/core/model/credential';
+import type { RouteCertificate, RouteHost } from '@muster/core/model/route';
+import { isRestorePending } from '@muster/core/recovery/restore';
+import { hostCredentialName } from '@muster/core/routes/proxy-credentials';
+import { findProxyUnit } from '@muster/core/routes/proxy-unit';
+import { messageOf, StoreUnavailableError } from '@muster/core/runtime/errors';
+import { warnOnce } from '@muster/core/runtime/log';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
+import { linkSignals } from '@muster/core/runtime/signals';
 import { isPermissionDenied } from '@muster/registry';
 import { AcmeError } from './issuers.ts';
 import type { AcmeOrderRequest, CertificateIssuers, IssuedCertificate } from './issuers.ts';

@@ -1,5 +1,5 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { tryOrNull } from '@muster/core';
+import { tryOrNull } from '@muster/core/runtime/errors';
 import { AcmeError } from './issuers.ts';
 import type { IssuedCertificate } from './issuers.ts';
 

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { httpRequestOnce } from '@muster/client';
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
 import { createKey, createRouteCa, issueDomainCertificate, publicKeyOf } from '@muster/trust';
 import { accountThumbprint } from './account-key.ts';
 import { orderCertificate } from './acme-order.ts';

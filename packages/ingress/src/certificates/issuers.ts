@@ -1,5 +1,5 @@
-import type { CaKeyPair } from '@muster/core';
-import type { RouteCertificate } from '@muster/core/routes';
+import type { CaKeyPair } from '@muster/core/model/access';
+import type { RouteCertificate } from '@muster/core/model/route';
 
 export interface IssuedCertificate extends Omit<RouteCertificate, 'source' | 'isTemporary'> {
   /** The private key, followed by the chain. */

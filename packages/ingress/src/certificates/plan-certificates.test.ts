@@ -1,5 +1,7 @@
-import type { ClusterSnapshot, Credential, Machine } from '@muster/core';
-import type { RouteHost } from '@muster/core/routes';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Credential } from '@muster/core/model/credential';
+import type { Machine } from '@muster/core/model/machine';
+import type { RouteHost } from '@muster/core/model/route';
 import { planCertificates } from './plan-certificates.ts';
 import type { DueCertificateWork } from './plan-certificates.ts';
 

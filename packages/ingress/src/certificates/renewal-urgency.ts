@@ -1,6 +1,6 @@
-import type { Credential } from '@muster/core';
-import { isWildcardHost } from '@muster/core/routes';
-import type { RouteCertificate, RouteHost } from '@muster/core/routes';
+import type { Credential } from '@muster/core/model/credential';
+import { isWildcardHost } from '@muster/core/model/route';
+import type { RouteCertificate, RouteHost } from '@muster/core/model/route';
 
 /**
  * Says why a host needs a certificate.

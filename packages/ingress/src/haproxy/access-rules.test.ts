@@ -1,5 +1,5 @@
-import type { Address } from '@muster/core';
-import type { RouteAccessRules } from '@muster/core/routes';
+import type { Address } from '@muster/core/model/address';
+import type { RouteAccessRules } from '@muster/core/model/route';
 import { withoutUnguardedServers } from './access-rules.ts';
 import { planBackendTables } from './tables.ts';
 import type { BackendTables } from './tables.ts';

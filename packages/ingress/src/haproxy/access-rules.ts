@@ -1,5 +1,6 @@
-import type { RouteAccessRules, RoutePath } from '@muster/core/routes';
-import { enforcesAccessRules, routeKey } from '@muster/core/routes';
+import type { RouteAccessRules, RoutePath } from '@muster/core/model/route';
+import { routeKey } from '@muster/core/routes/backends';
+import { enforcesAccessRules } from '@muster/core/routes/route-settings';
 import { backendNameOf, haproxyServerName } from './tables.ts';
 import type { BackendServer, BackendTable, BackendTables } from './tables.ts';
 

@@ -1,5 +1,5 @@
-import { isIpNetwork } from '@muster/core/routes';
-import type { TrustedProxies } from '@muster/core/routes';
+import type { TrustedProxies } from '@muster/core/model/route';
+import { isIpNetwork } from '@muster/core/options/networks';
 
 /** The number of entries at the end of `X-Forwarded-For` in which the client is looked for. */
 const maxHops = 4;

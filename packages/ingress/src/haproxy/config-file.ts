@@ -1,18 +1,10 @@
 import { createHash } from 'node:crypto';
-import type { Revision } from '@muster/core';
-import {
-  defaultRouteTimeoutMs,
-  hostAsIdentifier,
-  hostCredentialName,
-  hostOfDirectives,
-  isWildcardHost,
-  proxyCredentialPrefixes,
-  routeHostProblem,
-  routeKey,
-  routePathProblem,
-  wildcardOfHost,
-} from '@muster/core/routes';
-import type { RoutePath, TrustedProxies } from '@muster/core/routes';
+import { proxyCredentialPrefixes } from '@muster/core/model/credential';
+import { defaultRouteTimeoutMs, hostAsIdentifier, isWildcardHost, routeHostProblem, routePathProblem, wildcardOfHost } from '@muster/core/model/route';
+import type { RoutePath, TrustedProxies } from '@muster/core/model/route';
+import type { Revision } from '@muster/core/model/unit';
+import { routeKey } from '@muster/core/routes/backends';
+import { hostCredentialName, hostOfDirectives } from '@muster/core/routes/proxy-credentials';
 import { forwardedHeaderLines, networkAclLines, trustedConnectionLines } from './client-address.ts';
 import {
   droppedPostLines,

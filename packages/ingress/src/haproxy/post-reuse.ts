@@ -1,5 +1,5 @@
-import { routeKey } from '@muster/core/routes';
-import type { RoutePath } from '@muster/core/routes';
+import type { RoutePath } from '@muster/core/model/route';
+import { routeKey } from '@muster/core/routes/backends';
 import {
   hasReuseBackend,
   postBackendOf,

@@ -1,6 +1,7 @@
-import type { Address, RecordCacheSnapshot } from '@muster/core';
-import type { RouteHost, RoutePath } from '@muster/core/routes';
-import { routeKey } from '@muster/core/routes';
+import type { RecordCacheSnapshot } from '@muster/core/interfaces/discovery';
+import type { Address } from '@muster/core/model/address';
+import type { RouteHost, RoutePath } from '@muster/core/model/route';
+import { routeKey } from '@muster/core/routes/backends';
 import type { StaticProxyConfig } from './config-file.ts';
 import { addressKey, backendNameOf } from './tables.ts';
 import type { BackendTable, BackendTables } from './tables.ts';

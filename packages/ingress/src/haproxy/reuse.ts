@@ -1,4 +1,4 @@
-import type { RoutePath } from '@muster/core/routes';
+import type { RoutePath } from '@muster/core/model/route';
 import { backendServerName, connectionCheckOptions, refusingAddress } from './tables.ts';
 import type { BackendTables, Endpoint } from './tables.ts';
 

@@ -1,12 +1,10 @@
-import type { Credential, Revision, RecordCacheSnapshot } from '@muster/core';
-import type { AcmeAccount, RouteHost } from '@muster/core/routes';
-import {
-  certificateFinder,
-  hostCredentialName,
-  isProxyCredential,
-  proxyCredentialPrefixes,
-  routePasswordCredentials,
-} from '@muster/core/routes';
+import type { RecordCacheSnapshot } from '@muster/core/interfaces/discovery';
+import { isProxyCredential, proxyCredentialPrefixes } from '@muster/core/model/credential';
+import type { Credential } from '@muster/core/model/credential';
+import type { AcmeAccount, RouteHost } from '@muster/core/model/route';
+import type { Revision } from '@muster/core/model/unit';
+import { certificateFinder, hostCredentialName } from '@muster/core/routes/proxy-credentials';
+import { routePasswordCredentials } from '@muster/core/routes/route-settings';
 import type {
   PasswordFile,
   ProxyCredential,

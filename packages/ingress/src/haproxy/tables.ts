@@ -1,12 +1,9 @@
 import { createHash } from 'node:crypto';
-import type { Address, RecordCacheSnapshot } from '@muster/core';
-import type { RouteBackend } from '@muster/core/routes';
-import {
-  backendsByRoute,
-  activeBackends,
-  fallbackBackend,
-  hostAsIdentifier,
-} from '@muster/core/routes';
+import type { RecordCacheSnapshot } from '@muster/core/interfaces/discovery';
+import type { Address } from '@muster/core/model/address';
+import { hostAsIdentifier } from '@muster/core/model/route';
+import { backendsByRoute, activeBackends, fallbackBackend } from '@muster/core/routes/backends';
+import type { RouteBackend } from '@muster/core/routes/backends';
 
 export type BackendServer = Pick<
   RouteBackend,

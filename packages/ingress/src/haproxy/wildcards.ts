@@ -1,11 +1,6 @@
-import type { RecordCacheSnapshot } from '@muster/core';
-import {
-  exactHostProblem,
-  hostAsIdentifier,
-  isWildcardHost,
-  wildcardOfHost,
-} from '@muster/core/routes';
-import type { RouteHost } from '@muster/core/routes';
+import type { RecordCacheSnapshot } from '@muster/core/interfaces/discovery';
+import { exactHostProblem, hostAsIdentifier, isWildcardHost, wildcardOfHost } from '@muster/core/model/route';
+import type { RouteHost } from '@muster/core/model/route';
 
 /**
  * Returns the hosts below a wildcard that it must not serve: those with routes of their own, and

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
-import { messageOf, ReconcileLoop } from '@muster/core';
-import type { Address } from '@muster/core';
+import type { Address } from '@muster/core/model/address';
+import { messageOf } from '@muster/core/runtime/errors';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import {
   addressKey,
   addressOfServerName,

@@ -1,4 +1,5 @@
-import { messageOf, withTimeout } from '@muster/core';
+import { messageOf } from '@muster/core/runtime/errors';
+import { withTimeout } from '@muster/core/runtime/timeout';
 import type { ProxyCredential, StaticProxyConfig } from '../haproxy/config-file.ts';
 import { certificateFileName, proxyConfigHash } from '../haproxy/config-file.ts';
 import {

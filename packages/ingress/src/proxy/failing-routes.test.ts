@@ -1,4 +1,4 @@
-import { sumTraffic } from '@muster/core/routes';
+import { sumTraffic } from '@muster/core/model/traffic';
 import { isRouteFailing, nextErrorStreak } from './failing-routes.ts';
 import type { ErrorStreak } from './failing-routes.ts';
 

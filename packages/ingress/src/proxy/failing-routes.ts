@@ -1,4 +1,4 @@
-import type { TrafficCounts } from '@muster/core/routes';
+import type { TrafficCounts } from '@muster/core/model/traffic';
 
 const minDurationMs = 120_000;
 const minErrors = 10;

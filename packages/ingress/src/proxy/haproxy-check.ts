@@ -1,4 +1,4 @@
-import { proxyCredentialPrefixes } from '@muster/core/routes';
+import { proxyCredentialPrefixes } from '@muster/core/model/credential';
 import { runProgram } from '@muster/systemd';
 import type { ProxyCredential, StaticProxyConfig } from '../haproxy/config-file.ts';
 import { listenersOfOtherUsers } from './connections.ts';

@@ -1,4 +1,4 @@
-import type { Revision } from '@muster/core';
+import type { Revision } from '@muster/core/model/unit';
 import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
 import type { WorkerCounters } from '../haproxy/counters.ts';
 import type { BackendServer, BackendTables } from '../haproxy/tables.ts';

@@ -1,6 +1,6 @@
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
 import { errorCode } from '@muster/host';
 import { formatHaproxyCommand, haproxyStateQuery, parseHaproxyState } from '../haproxy/commands.ts';
 import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';

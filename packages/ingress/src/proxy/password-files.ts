@@ -1,5 +1,5 @@
-import { messageOf } from '@muster/core';
-import { parsePasswordFile } from '@muster/core/routes';
+import { parsePasswordFile } from '@muster/core/routes/password-file';
+import { messageOf } from '@muster/core/runtime/errors';
 import type { PasswordFile, ProxyCredential } from '../haproxy/config-file.ts';
 import type { RefusedCredential } from './haproxy-driver.ts';
 

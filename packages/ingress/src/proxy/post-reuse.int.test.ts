@@ -4,8 +4,8 @@ import { Agent } from 'node:http';
 import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import { connect } from 'node:http2';
 import type { ClientHttp2Session } from 'node:http2';
-import type { Address } from '@muster/core';
-import { sumTraffic } from '@muster/core/routes';
+import type { Address } from '@muster/core/model/address';
+import { sumTraffic } from '@muster/core/model/traffic';
 import { IngressMachine, haproxies } from '../testing/ingress-machine.ts';
 
 jest.setTimeout(120_000);

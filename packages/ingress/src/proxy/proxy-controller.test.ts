@@ -1,4 +1,4 @@
-import { VirtualClock } from '@muster/core/testing';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { backendNameOf, enabledServerNames } from '../haproxy/tables.ts';
 import { proxyConfigHash } from '../haproxy/config-file.ts';
 import { ProxyRecords } from '../testing/proxy-records.ts';

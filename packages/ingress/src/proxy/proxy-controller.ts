@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ProxyConfigUpdater, LocalProxyUnitState, ProxyStart } from '@muster/agent';
-import { messageOf, withTimeout } from '@muster/core';
-import type { LocalTraffic } from '@muster/core/routes';
+import type { LocalTraffic } from '@muster/core/model/traffic';
+import { messageOf } from '@muster/core/runtime/errors';
+import { withTimeout } from '@muster/core/runtime/timeout';
 import { SharedProxyState } from './proxy-state.ts';
 import type { ProxyDependencies } from './proxy-state.ts';
 import { ProxyReporter } from './reporter.ts';

@@ -1,16 +1,15 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { FetchCredentialValue, LocalProxyUnitState } from '@muster/agent';
-import { MusterError, Mutex } from '@muster/core';
-import type {
-  Address,
-  AgentRegistry,
-  ClockAndLog,
-  Credential,
-  WatchedRecords,
-  RecordCacheSnapshot,
-  Revision,
-} from '@muster/core';
-import type { ProxyRegistry, TrustedProxies } from '@muster/core/routes';
+import type { AgentRegistry } from '@muster/core/interfaces/agent-registry';
+import type { WatchedRecords, RecordCacheSnapshot } from '@muster/core/interfaces/discovery';
+import type { ProxyRegistry } from '@muster/core/interfaces/proxy-registry';
+import type { Address } from '@muster/core/model/address';
+import type { Credential } from '@muster/core/model/credential';
+import type { TrustedProxies } from '@muster/core/model/route';
+import type { Revision } from '@muster/core/model/unit';
+import { Mutex } from '@muster/core/runtime/concurrency';
+import { MusterError } from '@muster/core/runtime/errors';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import type { BackendServer } from '../haproxy/tables.ts';
 import type { HaproxyRuntimeState } from '../haproxy/commands.ts';
 import type { ProxyConfigInputs } from '../haproxy/structure.ts';

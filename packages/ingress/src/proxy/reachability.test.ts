@@ -1,4 +1,4 @@
-import { VirtualClock } from '@muster/core/testing';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { ReachabilityProber } from './reachability.ts';
 
 const server = { unit: 'web.service', machine: 'm2', ip: '10.0.0.2', port: 20_000 };

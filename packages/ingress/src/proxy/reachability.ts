@@ -1,5 +1,5 @@
 import { connect } from 'node:net';
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
 import { backendServerName } from '../haproxy/tables.ts';
 import type { BackendServer, Endpoint } from '../haproxy/tables.ts';
 

@@ -1,7 +1,7 @@
 // needs: haproxy
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
-import { surgeNameOf } from '@muster/core';
+import { surgeNameOf } from '@muster/core/unit-file/surge-name';
 import { IngressMachine, haproxies } from '../testing/ingress-machine.ts';
 import type { ProxyRecords } from '../testing/proxy-records.ts';
 

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
-import { messageOf, ReconcileLoop } from '@muster/core';
-import type { Revision } from '@muster/core';
+import type { Revision } from '@muster/core/model/unit';
+import { messageOf } from '@muster/core/runtime/errors';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import { addsAccessRule } from '../haproxy/access-rules.ts';
 import { noBackendTimeoutMs } from '../haproxy/tables.ts';
 import {

@@ -1,4 +1,5 @@
-import { Mutex, withTimeout } from '@muster/core';
+import { Mutex } from '@muster/core/runtime/concurrency';
+import { withTimeout } from '@muster/core/runtime/timeout';
 import { isPostReuseTested } from '../haproxy/post-reuse.ts';
 import type { BackendServer } from '../haproxy/tables.ts';
 import type { ProxyDependencies, SharedProxyState } from './proxy-state.ts';

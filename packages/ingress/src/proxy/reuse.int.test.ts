@@ -3,8 +3,8 @@ import { execSync } from 'node:child_process';
 import { once } from 'node:events';
 import { Agent } from 'node:http';
 import type { IncomingMessage, RequestOptions, ServerResponse } from 'node:http';
-import { surgeNameOf } from '@muster/core';
-import type { Address } from '@muster/core';
+import type { Address } from '@muster/core/model/address';
+import { surgeNameOf } from '@muster/core/unit-file/surge-name';
 import { IngressMachine, haproxies } from '../testing/ingress-machine.ts';
 import type { ProxyRecords } from '../testing/proxy-records.ts';
 

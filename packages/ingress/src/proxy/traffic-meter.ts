@@ -1,13 +1,13 @@
-import { getOrCreate, groupBy, Mutex, ReconcileLoop } from '@muster/core';
-import type { Address, Clock } from '@muster/core';
-import {
-  isIpAddress,
-  noTraffic,
-  routeKey,
-  sumTraffic,
-  trafficHistoryMinutes,
-} from '@muster/core/routes';
-import type { CopyTraffic, LocalTraffic, RouteTraffic, TrafficCounts } from '@muster/core/routes';
+import type { Address } from '@muster/core/model/address';
+import { noTraffic, sumTraffic, trafficHistoryMinutes } from '@muster/core/model/traffic';
+import type { CopyTraffic, LocalTraffic, RouteTraffic, TrafficCounts } from '@muster/core/model/traffic';
+import { isIpAddress } from '@muster/core/options/ports';
+import { routeKey } from '@muster/core/routes/backends';
+import type { Clock } from '@muster/core/runtime/clock';
+import { Mutex } from '@muster/core/runtime/concurrency';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import type { CounterRow, WorkerCounters } from '../haproxy/counters.ts';
 import { addressKey, backendNameOf, backendServerName } from '../haproxy/tables.ts';
 import { isRouteFailing, nextErrorStreak } from './failing-routes.ts';

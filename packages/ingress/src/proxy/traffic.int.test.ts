@@ -1,7 +1,7 @@
 // needs: haproxy
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { sumTraffic } from '@muster/core/routes';
+import { sumTraffic } from '@muster/core/model/traffic';
 import { IngressMachine, haproxies } from '../testing/ingress-machine.ts';
 
 jest.setTimeout(120_000);

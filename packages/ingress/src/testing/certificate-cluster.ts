@@ -1,7 +1,9 @@
-import { linkSignals } from '@muster/core';
-import type { Assignment, ClusterSnapshot, Machine } from '@muster/core';
-import type { AcmeOrderRetryState, RouteCertificate } from '@muster/core/routes';
-import { VirtualClock } from '@muster/core/testing';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Machine } from '@muster/core/model/machine';
+import type { AcmeOrderRetryState, RouteCertificate } from '@muster/core/model/route';
+import { linkSignals } from '@muster/core/runtime/signals';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { MemoryIdentityStore, MemoryStore, openRegistryOn } from '@muster/registry';
 import type { Registry, Store } from '@muster/registry';
 import { sha256 } from '@muster/trust';

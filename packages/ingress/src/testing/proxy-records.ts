@@ -1,6 +1,10 @@
-import { Listeners, StoreUnavailableError } from '@muster/core';
-import type { Address, Credential, WatchedRecords, RecordCacheSnapshot } from '@muster/core';
-import type { AcmeAccount, ProxyRegistry, Route, RouteHost } from '@muster/core/routes';
+import type { WatchedRecords, RecordCacheSnapshot } from '@muster/core/interfaces/discovery';
+import type { ProxyRegistry } from '@muster/core/interfaces/proxy-registry';
+import type { Address } from '@muster/core/model/address';
+import type { Credential } from '@muster/core/model/credential';
+import type { AcmeAccount, Route, RouteHost } from '@muster/core/model/route';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
+import { Listeners } from '@muster/core/runtime/listeners';
 import type { ProxyDependencies } from '../proxy/proxy-state.ts';
 
 class Records<T> implements WatchedRecords<T> {

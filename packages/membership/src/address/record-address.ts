@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises';
-import type { Identity } from '@muster/core';
+import type { Identity } from '@muster/core/model/access';
 import { tlsPaths, serviceUrl } from '@muster/host';
 import type { RaftMember, Roster, Server } from '@muster/registry';
 import { findEtcdMember, saveCertificates } from '@muster/servers';

@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createApiClient } from '@muster/client';
-import { forEachLimited, realTimer, withTimeout } from '@muster/core';
-import type { SetAddressRequest } from '@muster/core/recovery';
+import type { SetAddressRequest } from '@muster/core/interfaces/setup';
+import { forEachLimited } from '@muster/core/runtime/concurrency';
+import { realTimer, withTimeout } from '@muster/core/runtime/timeout';
 import {
   sourceAddressFor,
   isOwnAddress,

@@ -1,4 +1,4 @@
-import { VirtualClock } from '@muster/core/testing';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { silentLog } from '../../../registry/src/fake-registry.ts';
 import { watchForAddressLoss } from './watch-address.ts';
 

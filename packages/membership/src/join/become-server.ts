@@ -1,7 +1,8 @@
 import { ApiError, createApiClient, urlOfAddress } from '@muster/client';
-import { metadataMismatch, unitFactsIn } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
-import { projectMachineMismatch } from '@muster/core/confinement';
+import { projectMachineMismatch } from '@muster/core/confinement/machines';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { metadataMismatch } from '@muster/core/options/metadata-expression';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { readApiTls, roleMetadataKey, tlsPaths } from '@muster/host';
 import type { Membership } from '@muster/host';
 import { serverName, splitJoinToken } from '@muster/trust';

@@ -1,5 +1,5 @@
-import type { Revision } from '@muster/core';
-import type { RestoreIdentity } from '@muster/core/recovery';
+import type { Revision } from '@muster/core/model/unit';
+import type { RestoreIdentity } from '@muster/core/recovery/notice';
 import { staleServerDataMessage } from '@muster/servers';
 
 /** The facts that decide whether a machine may switch to another store of its cluster. */

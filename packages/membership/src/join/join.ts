@@ -7,8 +7,10 @@ import {
   urlOfAddress,
   WrongClusterError,
 } from '@muster/client';
-import { InvalidInputError, isMachineRole, messageOf, recordVersion } from '@muster/core';
-import type { JoinRequest } from '@muster/core';
+import type { JoinRequest } from '@muster/core/interfaces/setup';
+import { isMachineRole } from '@muster/core/model/access';
+import { recordVersion } from '@muster/core/model/releases';
+import { InvalidInputError, messageOf } from '@muster/core/runtime/errors';
 import {
   sourceAddressFor,
   certificateHostOfUrl,

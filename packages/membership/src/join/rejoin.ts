@@ -6,8 +6,8 @@ import {
   UnreachableError,
   WrongClusterError,
 } from '@muster/client';
-import { messageOf } from '@muster/core';
-import type { JoinRequest } from '@muster/core';
+import type { JoinRequest } from '@muster/core/interfaces/setup';
+import { messageOf } from '@muster/core/runtime/errors';
 import {
   sourceAddressFor,
   certificateHostOfUrl,

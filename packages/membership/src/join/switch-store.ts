@@ -1,4 +1,4 @@
-import { isSameRestore } from '@muster/core/recovery';
+import { isSameRestore } from '@muster/core/recovery/notice';
 import type { Membership } from '@muster/host';
 import { EtcdIdentityFile, writeMembership } from '@muster/host';
 import { lastActedOnRevision } from '@muster/registry';

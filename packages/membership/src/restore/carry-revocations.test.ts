@@ -1,4 +1,4 @@
-import type { Identity } from '@muster/core';
+import type { Identity } from '@muster/core/model/access';
 import { carryRevocations } from './carry-revocations.ts';
 import type { RevocationSources } from './carry-revocations.ts';
 

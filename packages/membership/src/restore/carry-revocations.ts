@@ -1,6 +1,8 @@
-import { isRevoked } from '@muster/core';
-import type { Identity, Origin } from '@muster/core';
-import type { RestoredRevocations, Revocation } from '@muster/core/recovery';
+import { isRevoked } from '@muster/core/model/access';
+import type { Identity } from '@muster/core/model/access';
+import type { Origin } from '@muster/core/model/unit';
+import type { Revocation } from '@muster/core/recovery/notice';
+import type { RestoredRevocations } from '@muster/core/recovery/restore';
 import type { VerifiedEtcdReport } from '@muster/servers';
 import { SetupError } from '../setup/setup.ts';
 

@@ -1,7 +1,9 @@
 import { lstat, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { UnpackedBackup } from '@muster/cluster-backup';
-import { decodeLeniently, InvalidInputError, manualPage } from '@muster/core';
+import { InvalidInputError } from '@muster/core/runtime/errors';
+import { manualPage } from '@muster/core/runtime/manual';
+import { decodeLeniently } from '@muster/core/text/decode-text';
 import {
   errorCode,
   EtcdIdentityFile,

@@ -1,5 +1,5 @@
 import type { UnpackedBackup } from '@muster/cluster-backup';
-import type { MachineInBackup, RestoredRevocations } from '@muster/core/recovery';
+import type { MachineInBackup, RestoredRevocations } from '@muster/core/recovery/restore';
 import { listStoredBundles } from '@muster/provision';
 import { LocalEtcd } from '@muster/servers';
 import { SetupError } from '../setup/setup.ts';

@@ -1,7 +1,8 @@
 import type { UnpackedBackup } from '@muster/cluster-backup';
-import { formatBytes, isMachineRole, pluralize } from '@muster/core';
-import { describeRevocations } from '@muster/core/recovery';
-import type { MachineInBackup, RestoredRevocations } from '@muster/core/recovery';
+import { isMachineRole } from '@muster/core/model/access';
+import { describeRevocations } from '@muster/core/recovery/restore';
+import type { MachineInBackup, RestoredRevocations } from '@muster/core/recovery/restore';
+import { formatBytes, pluralize } from '@muster/core/text/quantities';
 import type { BackupClusterInfo } from '@muster/registry';
 
 const units = [

@@ -1,4 +1,4 @@
-import type { Restore } from '@muster/core/recovery';
+import type { Restore } from '@muster/core/recovery/restore';
 import { answerOf, noticeNumber } from '../../../servers/src/testing/machine-answers.ts';
 import {
   evaluateRestore,

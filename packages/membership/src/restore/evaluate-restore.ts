@@ -1,6 +1,6 @@
-import type { Revision } from '@muster/core';
-import { isDatabaseFull } from '@muster/core/recovery';
-import type { Restore } from '@muster/core/recovery';
+import type { Revision } from '@muster/core/model/unit';
+import type { Restore } from '@muster/core/recovery/restore';
+import { isDatabaseFull } from '@muster/core/recovery/server-health';
 import type { VerifiedEtcdReport } from '@muster/servers';
 
 export type SurveyedStoreReport = Omit<VerifiedEtcdReport, 'notice' | 'health' | 'cluster'>;

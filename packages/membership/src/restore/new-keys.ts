@@ -1,7 +1,9 @@
 import { rm } from 'node:fs/promises';
-import { isMachineRole } from '@muster/core';
-import type { Authorities, Identity, Origin } from '@muster/core';
-import type { Restore, RestoreNotice } from '@muster/core/recovery';
+import { isMachineRole } from '@muster/core/model/access';
+import type { Authorities, Identity } from '@muster/core/model/access';
+import type { Origin } from '@muster/core/model/unit';
+import type { RestoreNotice } from '@muster/core/recovery/notice';
+import type { Restore } from '@muster/core/recovery/restore';
 import { readFileIfPresent, tlsPaths } from '@muster/host';
 import type { BackupClusterInfo } from '@muster/registry';
 import { findAuthority, LocalEtcd, oldCaNoticeFile, signRestoreNotice } from '@muster/servers';

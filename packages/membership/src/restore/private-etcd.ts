@@ -3,7 +3,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { messageOf } from '@muster/core';
+import { messageOf } from '@muster/core/runtime/errors';
 import type { EtcdOptions } from '@muster/registry';
 import { startProgram } from '@muster/systemd';
 import { issueTemporaryRootCertificate } from '@muster/trust';

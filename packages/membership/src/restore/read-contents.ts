@@ -1,7 +1,9 @@
 import type { UnpackedBackup } from '@muster/cluster-backup';
-import { isMachineRole, tunnelPackages } from '@muster/core';
-import { unitsInBackup } from '@muster/core/recovery';
-import type { BackupContents, RestoreRequest } from '@muster/core/recovery';
+import { unitsInBackup } from '@muster/core/acceptance/backup-contents';
+import type { BackupContents } from '@muster/core/acceptance/backup-contents';
+import type { RestoreRequest } from '@muster/core/interfaces/setup';
+import { isMachineRole } from '@muster/core/model/access';
+import { tunnelPackages } from '@muster/core/model/encryption';
 import type { RestoredEtcdData } from './stage-snapshot.ts';
 import { unitsOfTrial } from './stage-trial.ts';
 import { machinesInBackup } from './take-over.ts';

@@ -1,5 +1,5 @@
-import type { ClusterSnapshot } from '@muster/core';
-import { proxyCredentialPrefixes } from '@muster/core/routes';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { proxyCredentialPrefixes } from '@muster/core/model/credential';
 import type { Membership } from '@muster/host';
 import { connectToEtcd } from '../setup/connection.ts';
 import type { Setup } from '../setup/setup.ts';

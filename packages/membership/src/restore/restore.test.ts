@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import type { RestoreRequest } from '@muster/core/recovery';
+import type { RestoreRequest } from '@muster/core/interfaces/setup';
 import { pendingRestorePath, tlsPaths } from '@muster/host';
 import { createAuthorities } from '@muster/trust';
 import { newKey, writeBackup } from '../../../cluster-backup/src/testing/write-backup.ts';

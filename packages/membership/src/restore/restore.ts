@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { unpackBackup } from '@muster/cluster-backup';
-import type { MachineInBackup, RecoverRequest, RestoreRequest } from '@muster/core/recovery';
+import type { RecoverRequest, RestoreRequest } from '@muster/core/interfaces/setup';
+import type { MachineInBackup } from '@muster/core/recovery/restore';
 import { readMembership, systemctl } from '@muster/host';
 import { listStoredBundles } from '@muster/provision';
 import { RestoredEtcdEditor } from '@muster/registry';

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import type { UnpackedBackup } from '@muster/cluster-backup';
-import type { Identity } from '@muster/core';
-import type { MachineInBackup, Restore } from '@muster/core/recovery';
+import type { Identity } from '@muster/core/model/access';
+import type { MachineInBackup, Restore } from '@muster/core/recovery/restore';
 import { EtcdIdentityFile, writeMembership } from '@muster/host';
 import { bundleStoreDirectory, listStoredBundles } from '@muster/provision';
 import { lastActedOnRevision } from '@muster/registry';

@@ -1,8 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import { mkdir, rm, stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
-import { formatBytes, manualPage } from '@muster/core';
-import type { Revision } from '@muster/core';
+import type { Revision } from '@muster/core/model/unit';
+import { manualPage } from '@muster/core/runtime/manual';
+import { formatBytes } from '@muster/core/text/quantities';
 import { serviceUrl } from '@muster/host';
 import { openEtcdAdmin, RestoredEtcdEditor } from '@muster/registry';
 import type { EtcdAdmin, BackupClusterInfo } from '@muster/registry';

@@ -1,6 +1,6 @@
-import { InvalidInputError } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
-import { findProxyUnit } from '@muster/core/routes';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { findProxyUnit } from '@muster/core/routes/proxy-unit';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 import type { Membership } from '@muster/host';
 import { RestoredEtcdEditor } from '@muster/registry';
 import { LocalEtcd, trustRestoredEtcd } from '@muster/servers';

@@ -1,6 +1,6 @@
 import { readdir, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { isJsonObject } from '@muster/core';
+import { isJsonObject } from '@muster/core/text/json-fields';
 import { restoreBundles } from '@muster/cluster-backup';
 import type { UnpackedBackup } from '@muster/cluster-backup';
 import { openBundleStore } from '@muster/files';

@@ -1,7 +1,7 @@
 import { renameSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { fallbackOnErrorCodes } from '@muster/core';
+import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
 import {
   pendingRestorePath,
   runProgramOrThrow,

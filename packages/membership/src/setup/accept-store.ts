@@ -1,8 +1,9 @@
 import { join } from 'node:path';
 import { wouldKeepAfterRestore } from '@muster/agent';
-import { fallbackOnError } from '@muster/core';
-import type { Assignment, EtcdIdentityRecord, UnitCheckpoint } from '@muster/core';
-import type { TrustRestoredEtcdRequest } from '@muster/core/recovery';
+import type { EtcdIdentityRecord, UnitCheckpoint } from '@muster/core/interfaces/local-state';
+import type { TrustRestoredEtcdRequest } from '@muster/core/interfaces/setup';
+import type { Assignment } from '@muster/core/model/assignment';
+import { fallbackOnError } from '@muster/core/runtime/errors';
 import { readEtcdTls, StateFileDamagedError, EtcdIdentityFile, systemctl } from '@muster/host';
 import {
   readEtcdUnverified,

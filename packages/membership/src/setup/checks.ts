@@ -1,8 +1,9 @@
 import { createServer, isIP, SocketAddress } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { resolve } from 'node:path';
-import { InvalidInputError, isPublicAddress, publicAddressWarning } from '@muster/core';
-import type { InitRequest } from '@muster/core';
+import type { InitRequest } from '@muster/core/interfaces/setup';
+import { isPublicAddress, publicAddressWarning } from '@muster/core/model/firewall';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 import {
   etcdEndpointFormat,
   errorCode,

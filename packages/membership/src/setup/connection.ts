@@ -1,5 +1,5 @@
-import { fallbackOnError, messageOf, StoreUntrustedError } from '@muster/core';
-import type { EtcdIdentityRecord } from '@muster/core';
+import type { EtcdIdentityRecord } from '@muster/core/interfaces/local-state';
+import { fallbackOnError, messageOf, StoreUntrustedError } from '@muster/core/runtime/errors';
 import type { EtcdLocation } from '@muster/host';
 import { MemoryIdentityStore, openEtcdAdmin, openRegistryOn } from '@muster/registry';
 import type { EtcdAdmin, Registry } from '@muster/registry';

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { firstFewSentences, shortList } from '@muster/core';
-import { isRestorePending, keptCopies } from '@muster/core/recovery';
+import { isRestorePending } from '@muster/core/recovery/restore';
+import { keptCopies } from '@muster/core/status/kept-copies';
+import { firstFewSentences, shortList } from '@muster/core/text/first-few';
 import type { EtcdConnection } from './connection.ts';
 import { localApiClient } from './services.ts';
 import { SetupError, waitFor } from './setup.ts';

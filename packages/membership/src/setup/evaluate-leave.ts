@@ -1,5 +1,5 @@
-import type { ClusterSnapshot } from '@muster/core';
-import type { Digest } from '@muster/core/files';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Digest } from '@muster/core/model/bundle';
 
 /** A server whose etcd member has started. `leave` ignores all others. */
 interface ObservedServer {

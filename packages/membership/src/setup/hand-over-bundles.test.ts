@@ -1,5 +1,5 @@
-import type { BundleCopyRecord } from '@muster/core/files';
-import { VirtualClock } from '@muster/core/testing';
+import type { BundleCopyRecord } from '@muster/core/model/bundle';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { handOverBundles } from './hand-over-bundles.ts';
 
 /** `a` leaves, `b` is the other replica, and `w` is a worker. Only the bundle `t` has a record. */

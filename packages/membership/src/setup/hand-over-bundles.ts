@@ -1,4 +1,4 @@
-import type { Machine } from '@muster/core';
+import type { Machine } from '@muster/core/model/machine';
 import { bundlesWithoutOtherCopy } from './evaluate-leave.ts';
 import type { BundleRecords } from './evaluate-leave.ts';
 import { SetupError } from './setup.ts';

@@ -1,8 +1,9 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { isJsonObject } from '@muster/core';
-import type { Authorities, InitRequest } from '@muster/core';
+import type { InitRequest } from '@muster/core/interfaces/setup';
+import type { Authorities } from '@muster/core/model/access';
+import { isJsonObject } from '@muster/core/text/json-fields';
 import { StateFile, serviceUrl, writeMembership } from '@muster/host';
 import type { EtcdConnectionConfig, Membership } from '@muster/host';
 import { foreignUnitsError, LocalEtcd, ensureMachineKey, saveCertificates } from '@muster/servers';

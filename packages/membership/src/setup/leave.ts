@@ -2,9 +2,9 @@ import { existsSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createApiClient, UnreachableError } from '@muster/client';
-import { messageOf, StoreUnavailableError } from '@muster/core';
-import type { LeaveRequest } from '@muster/core';
-import { serverInMaintenance } from '@muster/core/recovery';
+import type { LeaveRequest } from '@muster/core/interfaces/setup';
+import { serverInMaintenance } from '@muster/core/recovery/server-health';
+import { messageOf, StoreUnavailableError } from '@muster/core/runtime/errors';
 import {
   isOwnAddress,
   readApiTls,

@@ -1,6 +1,6 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { processActivityOf, isDown } from '@muster/core';
+import { processActivityOf, isDown } from '@muster/core/status/activity';
 import { EtcdIdentityFile } from '@muster/host';
 import { LocalHaproxy } from '@muster/ingress';
 import { openFirewallHost, openIsolationFirewall, openTunnelHost } from '@muster/network';

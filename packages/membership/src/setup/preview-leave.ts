@@ -1,4 +1,6 @@
-import { isDown, shortList, unitFactsIn } from '@muster/core';
+import { isDown } from '@muster/core/status/activity';
+import { shortList } from '@muster/core/text/first-few';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import type { EtcdConnection } from './connection.ts';
 import { localApiClient } from './services.ts';
 import type { Setup } from './setup.ts';

@@ -2,8 +2,8 @@ import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { join as joinPath } from 'node:path';
 import { ApiError, UnreachableError } from '@muster/client';
-import { InvalidInputError, messageOf, StoreUnavailableError } from '@muster/core';
-import type { SetupMessage, SetupRequest } from '@muster/core';
+import type { SetupMessage, SetupRequest } from '@muster/core/interfaces/setup';
+import { InvalidInputError, messageOf, StoreUnavailableError } from '@muster/core/runtime/errors';
 import {
   acquireInstanceLock,
   AlreadyRunningError,

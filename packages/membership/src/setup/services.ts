@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { messageOf } from '@muster/core';
+import { messageOf } from '@muster/core/runtime/errors';
 import {
   acquireInstanceLock,
   AlreadyRunningError,

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { UnreachableError } from '@muster/client';
-import { messageOf, MusterError } from '@muster/core';
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
+import { messageOf, MusterError } from '@muster/core/runtime/errors';
 import type { Config, DetectedMachineInfo, Membership } from '@muster/host';
 import type { DaemonLog } from '@muster/telemetry';
 

@@ -1,4 +1,4 @@
-import { tryOrNull } from '@muster/core';
+import { tryOrNull } from '@muster/core/runtime/errors';
 import { readIfPresent } from './application-files.ts';
 
 interface AngularProject {

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { messageOf } from '@muster/core';
+import { messageOf } from '@muster/core/runtime/errors';
 import { describeFsError, quoteWord } from '@muster/project-files';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { ScheduledJob } from './cron-line.ts';

@@ -1,5 +1,6 @@
 import { posix } from 'node:path';
-import { escapeControls, messageOf, tryOrNull } from '@muster/core';
+import { messageOf, tryOrNull } from '@muster/core/runtime/errors';
+import { escapeControls } from '@muster/core/text/printable';
 import type { FileSystemReader } from '@muster/project-files';
 import { hasNpmToken } from '@muster/files/sources/content-checks';
 

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { tryOrNull } from '@muster/core';
+import { tryOrNull } from '@muster/core/runtime/errors';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { download } from '@muster/artifacts/files/download';
 import { FileSourceError } from '@muster/artifacts/files/local-bundle';

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { posix } from 'node:path';
 import { dockerfileNames } from '@muster/artifacts/compose/build-context';
-import { tryOrNull } from '@muster/core';
+import { tryOrNull } from '@muster/core/runtime/errors';
 import { argumentsOf, parseDockerfile } from '@muster/project-files';
 import { readIfPresent } from './application-files.ts';
 

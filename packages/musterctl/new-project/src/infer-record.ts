@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { tryOrNull } from '@muster/core';
+import { tryOrNull } from '@muster/core/runtime/errors';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { readIfPresent } from './application-files.ts';
 import type { ApplicationRequest } from './application-files.ts';

@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import { posix } from 'node:path';
-import { messageOf, tryOrNull } from '@muster/core';
+import { messageOf, tryOrNull } from '@muster/core/runtime/errors';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { diskFileReader } from '@muster/project-files';
 import { readIfPresent, readPackageJson } from './application-files.ts';

@@ -1,4 +1,4 @@
-import { manualPage } from '@muster/core';
+import { manualPage } from '@muster/core/runtime/manual';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 
 /**

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { posix } from 'node:path';
-import { succeeds } from '@muster/core';
+import { succeeds } from '@muster/core/runtime/errors';
 import { readIfPresent } from './application-files.ts';
 
 export interface SourceFile {

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
-import { succeeds } from '@muster/core';
+import { succeeds } from '@muster/core/runtime/errors';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { Choices, PackageJson, StartCommand } from './application-files.ts';
 import { developmentServers } from './frameworks.ts';

@@ -1,16 +1,10 @@
-import {
-  handlersOf,
-  isSystemdTrue,
-  lastOption,
-  nameOfTriggeredUnit,
-  parseRequirements,
-  parseUnitName,
-  quotedSettingsLine,
-  reservedNameProblem,
-  templateOrName,
-  unitsPulledIn,
-  unitsThatEnable,
-} from '@muster/core';
+import { nameOfTriggeredUnit } from '@muster/core/options/companions';
+import { handlersOf, unitsPulledIn, unitsThatEnable } from '@muster/core/options/dependencies';
+import { parseRequirements } from '@muster/core/options/requirements';
+import { quotedSettingsLine } from '@muster/core/projects/start-advice';
+import { isSystemdTrue, lastOption } from '@muster/core/unit-file/parser';
+import { reservedNameProblem } from '@muster/core/unit-file/reserved-names';
+import { parseUnitName, templateOrName } from '@muster/core/unit-file/unit-name';
 import { hasSection, unitsStartedAtBoot } from '@muster/project-files';
 import type { DirectoryUnit, EnabledUnits } from '@muster/project-files';
 

@@ -1,6 +1,6 @@
 import { lstatSync, rmSync, writeFileSync } from 'node:fs';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
-import { hasPlacementOption, togetherTargetName } from '@muster/core';
+import { hasPlacementOption, togetherTargetName } from '@muster/core/options/implied-placement';
 import {
   describeFsError,
   DirectoryError,

@@ -1,5 +1,5 @@
-import { messageOf } from '@muster/core';
-import { withoutUrlSecrets } from '@muster/core/recovery';
+import { withoutUrlSecrets } from '@muster/core/data/restic-env';
+import { messageOf } from '@muster/core/runtime/errors';
 import type { ResticEnv } from './read-restic-env.ts';
 import { refuse } from './plan.ts';
 import type { Host } from './ssh-host.ts';

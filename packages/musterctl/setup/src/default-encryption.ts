@@ -1,4 +1,6 @@
-import { isPublicAddress, messageOf, tunnelPackages, tunnelPort } from '@muster/core';
+import { tunnelPackages, tunnelPort } from '@muster/core/model/encryption';
+import { isPublicAddress } from '@muster/core/model/firewall';
+import { messageOf } from '@muster/core/runtime/errors';
 import { readSettings, turnOnEncryption } from './host-steps.ts';
 import { installEverywhere } from './install-packages.ts';
 import type { Installation } from './install-packages.ts';

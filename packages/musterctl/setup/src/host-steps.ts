@@ -1,4 +1,4 @@
-import { tunnelPackages } from '@muster/core';
+import { tunnelPackages } from '@muster/core/model/encryption';
 import type {
   EncryptionBody,
   FirewallBody,

@@ -1,4 +1,5 @@
-import { forEachLimited, messageOf } from '@muster/core';
+import { forEachLimited } from '@muster/core/runtime/concurrency';
+import { messageOf } from '@muster/core/runtime/errors';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { TransferProgress } from '@muster/cli-base/output/transfer-progress';

@@ -11,7 +11,8 @@ import {
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { Header } from 'tar/core/raw';
-import { version, getOrCreate } from '@muster/core';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { version } from '@muster/core/runtime/version';
 import { describeFsError } from '@muster/project-files';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import type { Host } from './ssh-host.ts';

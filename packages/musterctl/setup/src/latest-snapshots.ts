@@ -1,6 +1,7 @@
-import { fallbackOnError, tryOrNull } from '@muster/core';
-import { formatResticEnv, parseResticEnv, projectBackupVariables } from '@muster/core/recovery';
-import type { BackupContents } from '@muster/core/recovery';
+import type { BackupContents } from '@muster/core/acceptance/backup-contents';
+import { projectBackupVariables } from '@muster/core/data/backup-secret';
+import { formatResticEnv, parseResticEnv } from '@muster/core/data/restic-env';
+import { fallbackOnError, tryOrNull } from '@muster/core/runtime/errors';
 import { chooseSnapshot, parseSnapshots } from '@muster/data';
 import type { DataSnapshot } from '@muster/data';
 import type { ResticEnv } from './read-restic-env.ts';

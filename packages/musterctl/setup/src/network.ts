@@ -1,6 +1,7 @@
 import { isIP } from 'node:net';
-import { groupBy, isPublicAddress } from '@muster/core';
-import { autoPortRange, secretPortRange } from '@muster/core/routes';
+import { isPublicAddress } from '@muster/core/model/firewall';
+import { autoPortRange, secretPortRange } from '@muster/core/model/route';
+import { groupBy } from '@muster/core/runtime/group-by';
 import { apiPort } from '@muster/trust';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { addressCandidates, intactMembershipOf, isNewHost, refuse } from './plan.ts';

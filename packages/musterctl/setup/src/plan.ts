@@ -1,12 +1,9 @@
-import {
-  groupBy,
-  isPublicAddress,
-  isUnsupportedVersion,
-  manualPage,
-  previousRelease,
-  tunnelPackages,
-} from '@muster/core';
-import { isSupportedHaproxy } from '@muster/core/routes';
+import { tunnelPackages } from '@muster/core/model/encryption';
+import { isPublicAddress } from '@muster/core/model/firewall';
+import { isUnsupportedVersion, previousRelease } from '@muster/core/model/releases';
+import { isSupportedHaproxy } from '@muster/core/routes/proxy-unit';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { manualPage } from '@muster/core/runtime/manual';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { HostFacts, Member, Role } from './probe.ts';
 

@@ -1,4 +1,4 @@
-import { tryOrNull } from '@muster/core';
+import { tryOrNull } from '@muster/core/runtime/errors';
 import { caFingerprintOf } from '@muster/trust';
 import type { Host } from './ssh-host.ts';
 

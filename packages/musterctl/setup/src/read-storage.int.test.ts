@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { formatResticEnv } from '@muster/core/recovery';
+import { formatResticEnv } from '@muster/core/data/restic-env';
 import { parseSshDestination } from '@muster/cli-base/connection/ssh-arguments';
 import { assertStorageHasNoCluster } from './check-new-storage.ts';
 import { SshHost } from './ssh-host.ts';

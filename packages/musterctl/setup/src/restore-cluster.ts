@@ -1,5 +1,6 @@
-import { escapeControls, messageOf } from '@muster/core';
-import type { BackupContents } from '@muster/core/recovery';
+import type { BackupContents } from '@muster/core/acceptance/backup-contents';
+import { messageOf } from '@muster/core/runtime/errors';
+import { escapeControls } from '@muster/core/text/printable';
 import type { DataOperationBody, RestoreStatusBody, UnitBody } from '@muster/protocol';
 import type { ResticEnv } from './read-restic-env.ts';
 import type { CommandContext } from '@muster/cli-base/connection/context';

@@ -1,4 +1,4 @@
-import type { BackupContents } from '@muster/core/recovery';
+import type { BackupContents } from '@muster/core/acceptance/backup-contents';
 import {
   crashLoopingUnits,
   remainingRestoreWork,

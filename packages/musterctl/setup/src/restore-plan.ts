@@ -1,5 +1,5 @@
-import { escapeControls } from '@muster/core';
-import type { BackupContents } from '@muster/core/recovery';
+import type { BackupContents } from '@muster/core/acceptance/backup-contents';
+import { escapeControls } from '@muster/core/text/printable';
 import type { DataSnapshot } from '@muster/data';
 import type { DataOperationBody, UnitBody, UnitStateBody } from '@muster/protocol';
 import { formatByteSize } from '@muster/cli-base/output/plain-text';

@@ -1,4 +1,4 @@
-import { messageOf } from '@muster/core';
+import { messageOf } from '@muster/core/runtime/errors';
 import type { DataOperationBody, UnitBody, UnitStateBody } from '@muster/protocol';
 import { askServer } from './host-steps.ts';
 import { crashLoopingUnits, restoredUnits } from './restore-plan.ts';

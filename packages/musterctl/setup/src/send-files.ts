@@ -1,5 +1,7 @@
 import { hash } from 'node:crypto';
-import { forEachLimited, groupBy, messageOf } from '@muster/core';
+import { forEachLimited } from '@muster/core/runtime/concurrency';
+import { messageOf } from '@muster/core/runtime/errors';
+import { groupBy } from '@muster/core/runtime/group-by';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { TransferProgress } from '@muster/cli-base/output/transfer-progress';
 import type { StepReporter } from './host-steps.ts';

@@ -1,4 +1,6 @@
-import { escapeControls, manualPage, messageOf, tryOrNull } from '@muster/core';
+import { messageOf, tryOrNull } from '@muster/core/runtime/errors';
+import { manualPage } from '@muster/core/runtime/manual';
+import { escapeControls } from '@muster/core/text/printable';
 import { caFingerprintOf } from '@muster/trust';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';

@@ -1,7 +1,10 @@
 import { X509Certificate } from 'node:crypto';
 import { InvalidArgumentError, Option } from 'commander';
-import { decodeLeniently, notifyFormats, parseUpdateWindow, succeeds } from '@muster/core';
-import { isAcmeDirectoryUrl, letsEncryptStaging } from '@muster/core/routes';
+import { notifyFormats } from '@muster/core/model/notify';
+import { isAcmeDirectoryUrl, letsEncryptStaging } from '@muster/core/options/routing';
+import { succeeds } from '@muster/core/runtime/errors';
+import { decodeLeniently } from '@muster/core/text/decode-text';
+import { parseUpdateWindow } from '@muster/core/updates/window';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { readSecret, readSecretUrl } from '@muster/cli-base/args/read-secret';
 import { readResticEnv } from './read-restic-env.ts';

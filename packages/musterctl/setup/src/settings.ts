@@ -1,5 +1,6 @@
-import { messageOf, tunnelPort } from '@muster/core';
-import { acmeRootCredential } from '@muster/core/routes';
+import { acmeRootCredential } from '@muster/core/model/credential';
+import { tunnelPort } from '@muster/core/model/encryption';
+import { messageOf } from '@muster/core/runtime/errors';
 import type { OsUpdatesBody, UnitBody } from '@muster/protocol';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { askServer, turnOnEncryption } from './host-steps.ts';

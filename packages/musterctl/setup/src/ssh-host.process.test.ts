@@ -1,6 +1,6 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { realTimer } from '@muster/core';
+import { realTimer } from '@muster/core/runtime/timeout';
 import { parseSshDestination } from '@muster/cli-base/connection/ssh-arguments';
 import type { InspectStep } from './host-scripts.ts';
 import { SshHost } from './ssh-host.ts';

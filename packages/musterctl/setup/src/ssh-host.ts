@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { escapeControls, realTimer, withTimeout } from '@muster/core';
+import { realTimer, withTimeout } from '@muster/core/runtime/timeout';
+import { escapeControls } from '@muster/core/text/printable';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { shellQuote, sshHostArguments } from '@muster/cli-base/connection/ssh-arguments';
 import type { SshDestination, SshOptions } from '@muster/cli-base/connection/ssh-arguments';

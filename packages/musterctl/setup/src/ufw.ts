@@ -1,5 +1,5 @@
 import { isIPv6 } from 'node:net';
-import { ufwCommands } from '@muster/core';
+import { ufwCommands } from '@muster/core/model/ufw';
 import { proxyPortsOf } from './plan.ts';
 import type { HostPlan } from './plan.ts';
 

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { connect, isIPv4 } from 'node:net';
-import { isPublicAddress } from '@muster/core';
+import { isPublicAddress } from '@muster/core/model/firewall';
 import type { PlannedHost } from './network.ts';
 import { proxyPortsOf } from './plan.ts';
 

@@ -1,4 +1,4 @@
-import { groupBy } from '@muster/core';
+import { groupBy } from '@muster/core/runtime/group-by';
 import { proxyPortsOf, takenPortProblems } from './plan.ts';
 import type { ClusterFacts, HostPlan } from './plan.ts';
 

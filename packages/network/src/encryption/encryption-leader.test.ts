@@ -1,6 +1,7 @@
-import { recordVersion } from '@muster/core';
-import type { ClusterView, EncryptionSettings } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import type { ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { EncryptionSettings } from '@muster/core/model/encryption';
+import { recordVersion } from '@muster/core/model/releases';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { leadEncryption } from './encryption-leader.ts';
 
 const peers = [1, 2].map((n) => ({

@@ -1,6 +1,10 @@
 import { createApiClient } from '@muster/client';
-import { forEachLimited, ReconcileLoop, snapshotOrNull, untilAborted } from '@muster/core';
-import type { ClusterSnapshot, ClusterView, EncryptionSettings, TunnelPeer } from '@muster/core';
+import { snapshotOrNull } from '@muster/core/interfaces/cluster-view';
+import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { EncryptionSettings, TunnelPeer } from '@muster/core/model/encryption';
+import { forEachLimited } from '@muster/core/runtime/concurrency';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
+import { untilAborted } from '@muster/core/runtime/signals';
 import { readApiTls, serviceUrl, tlsPaths } from '@muster/host';
 import type { ComponentContext } from '@muster/host';
 import type { Registry } from '@muster/registry';

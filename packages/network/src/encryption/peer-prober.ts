@@ -1,6 +1,7 @@
 import { connect } from 'node:net';
-import { tunnelPort } from '@muster/core';
-import type { Clock, TunnelPeer, TunnelReport } from '@muster/core';
+import { tunnelPort } from '@muster/core/model/encryption';
+import type { TunnelPeer, TunnelReport } from '@muster/core/model/encryption';
+import type { Clock } from '@muster/core/runtime/clock';
 import { ports } from '@muster/host';
 
 /** Returns whether a peer answers through the tunnel. It never rejects. */

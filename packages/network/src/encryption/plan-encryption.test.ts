@@ -1,5 +1,6 @@
-import { recordVersion } from '@muster/core';
-import type { EncryptionSettings, Machine, TunnelPeer, TunnelReport } from '@muster/core';
+import type { EncryptionSettings, TunnelPeer, TunnelReport } from '@muster/core/model/encryption';
+import type { Machine } from '@muster/core/model/machine';
+import { recordVersion } from '@muster/core/model/releases';
 import { newPeerClaims, planEncryption, resumeAfterRestore } from './plan-encryption.ts';
 import type { EncryptionFacts } from './plan-encryption.ts';
 

@@ -1,11 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
-import {
-  machinesBehindEncryption,
-  predatesEncryption,
-  tunnelFailures,
-  whyNoTunnelPeer,
-} from '@muster/core';
-import type { ClusterSnapshot, EncryptionSettings, TunnelPeer } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { predatesEncryption } from '@muster/core/model/encryption';
+import type { EncryptionSettings, TunnelPeer } from '@muster/core/model/encryption';
+import { machinesBehindEncryption, tunnelFailures, whyNoTunnelPeer } from '@muster/core/status/encryption-problems';
 import { isWellFormedPeer } from './tunnel-host.ts';
 
 type Settings = Omit<EncryptionSettings, 'modRevision'>;

@@ -1,13 +1,11 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isEncrypting, predatesEncryption, snapshotOrNull, tunnelStages } from '@muster/core';
-import type {
-  EncryptionSettings,
-  JsonFields,
-  Revision,
-  TunnelPeer,
-  WatchedRecords,
-} from '@muster/core';
+import { snapshotOrNull } from '@muster/core/interfaces/cluster-view';
+import type { WatchedRecords } from '@muster/core/interfaces/discovery';
+import { isEncrypting, predatesEncryption, tunnelStages } from '@muster/core/model/encryption';
+import type { EncryptionSettings, TunnelPeer } from '@muster/core/model/encryption';
+import type { Revision } from '@muster/core/model/unit';
+import type { JsonFields } from '@muster/core/text/json-fields';
 import { recordFile } from '@muster/host';
 import type { StateFile } from '@muster/host';
 

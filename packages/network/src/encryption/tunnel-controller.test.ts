@@ -1,8 +1,8 @@
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { StoreUnavailableError } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import type { TunnelPolicy } from './policy-source.ts';
 import { TunnelController } from './tunnel-controller.ts';
 

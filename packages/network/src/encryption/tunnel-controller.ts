@@ -1,6 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
-import { isEncrypting, Listeners, messageOf, ReconcileLoop, snapshotOrNull } from '@muster/core';
-import type { ClockAndLog, IdentityView, Machine, TunnelReport, Unsubscribe } from '@muster/core';
+import type { IdentityView } from '@muster/core/interfaces/access';
+import { snapshotOrNull } from '@muster/core/interfaces/cluster-view';
+import { isEncrypting } from '@muster/core/model/encryption';
+import type { TunnelReport } from '@muster/core/model/encryption';
+import type { Machine } from '@muster/core/model/machine';
+import type { Unsubscribe } from '@muster/core/runtime/clock';
+import { messageOf } from '@muster/core/runtime/errors';
+import { Listeners } from '@muster/core/runtime/listeners';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import type { ComponentContext, MachineRecordUpdater } from '@muster/host';
 import { isStoreCurrent } from '@muster/registry';
 import type { Registry } from '@muster/registry';

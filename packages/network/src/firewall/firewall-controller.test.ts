@@ -1,8 +1,10 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { firewallPortsOf, StoreUnavailableError } from '@muster/core';
-import type { Identity, WatchedRecords } from '@muster/core';
+import type { WatchedRecords } from '@muster/core/interfaces/discovery';
+import type { Identity } from '@muster/core/model/access';
+import { firewallPortsOf } from '@muster/core/options/public-ports';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import { createClock } from '@muster/host';
 import { FirewallController } from './firewall-controller.ts';
 import type { FirewallHost } from './firewall-host.ts';

@@ -1,6 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
-import { messageOf, Mutex, portsConflict, ReconcileLoop, snapshotOrNull } from '@muster/core';
-import type { ClockAndLog, Identity, Machine } from '@muster/core';
+import { snapshotOrNull } from '@muster/core/interfaces/cluster-view';
+import type { Identity } from '@muster/core/model/access';
+import type { Machine } from '@muster/core/model/machine';
+import { portsConflict } from '@muster/core/options/ports';
+import { Mutex } from '@muster/core/runtime/concurrency';
+import { messageOf } from '@muster/core/runtime/errors';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import { ports as musterPorts } from '@muster/host';
 import type { ComponentContext, MachineRecordUpdater } from '@muster/host';
 import { isStoreCurrent, onStoreCurrentChange } from '@muster/registry';

@@ -2,9 +2,10 @@ import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync } from '
 import { rm } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
-import { firewallPortsOf, tryOrNull } from '@muster/core';
-import type { FirewallPorts } from '@muster/core';
-import type { AutoPortFiles } from '@muster/core/routes';
+import type { AutoPortFiles } from '@muster/core/interfaces/unit-ports';
+import { firewallPortsOf } from '@muster/core/options/public-ports';
+import type { FirewallPorts } from '@muster/core/options/public-ports';
+import { tryOrNull } from '@muster/core/runtime/errors';
 import { readFileIfPresent, writeFileAtomically } from '@muster/host';
 import type { Config } from '@muster/host';
 import {

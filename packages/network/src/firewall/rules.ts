@@ -1,6 +1,6 @@
-import { groupBy } from '@muster/core';
-import type { PortClaim } from '@muster/core';
-import { isIpNetwork } from '@muster/core/routes';
+import { isIpNetwork } from '@muster/core/options/networks';
+import type { PortClaim } from '@muster/core/options/ports';
+import { groupBy } from '@muster/core/runtime/group-by';
 import { ports as musterPorts } from '@muster/host';
 import { addressRules, nftBlock, tableScripts, withSet } from '../nftables/script.ts';
 import type { TablePair } from '../nftables/script.ts';

@@ -1,5 +1,5 @@
 import { BlockList, isIPv4 } from 'node:net';
-import type { Machine } from '@muster/core';
+import type { Machine } from '@muster/core/model/machine';
 
 export type UfwReport = Pick<Machine, 'ufwClosedPorts' | 'ufwDropsContainers' | 'hasPlainIptables'>;
 

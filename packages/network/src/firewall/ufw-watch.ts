@@ -1,8 +1,8 @@
 import { existsSync, statSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
-import { messageOf } from '@muster/core';
-import type { ClockAndLog } from '@muster/core';
+import { messageOf } from '@muster/core/runtime/errors';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import { readFileIfPresent } from '@muster/host';
 import { runProgram } from '@muster/systemd';
 import { findNft, missingNft } from '../nftables/tables.ts';

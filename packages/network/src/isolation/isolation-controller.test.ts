@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { StoreUnavailableError } from '@muster/core';
-import type { WatchedRecords } from '@muster/core';
+import type { WatchedRecords } from '@muster/core/interfaces/discovery';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import { createClock } from '@muster/host';
 import { IsolationController } from './isolation-controller.ts';
 import type { IsolationFirewall } from './nftables.ts';

@@ -1,5 +1,7 @@
-import { messageOf, Mutex, ReconcileLoop } from '@muster/core';
-import type { Log } from '@muster/core';
+import { Mutex } from '@muster/core/runtime/concurrency';
+import { messageOf } from '@muster/core/runtime/errors';
+import type { Log } from '@muster/core/runtime/log';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import { InotifyWatches } from '@muster/host';
 import type { ComponentContext, MachineRecordUpdater } from '@muster/host';
 import { isStoreCurrent, onStoreCurrentChange } from '@muster/registry';

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, statSync } from 'node:fs';
-import { MusterError } from '@muster/core';
-import { projectSliceName } from '@muster/core/confinement';
+import { projectSliceName } from '@muster/core/confinement/sandbox';
+import { MusterError } from '@muster/core/runtime/errors';
 import { readFileIfPresent } from '@muster/host';
 import { findNft, missingNft, NftTables, runOrThrow } from '../nftables/tables.ts';
 import {

@@ -1,8 +1,13 @@
 import { join } from 'node:path';
-import { snapshotOrNull, StoreUnavailableError, withTimeout } from '@muster/core';
-import type { Clock, JsonFields, Machine, WatchedRecords } from '@muster/core';
-import { isConfinableProjectName } from '@muster/core/confinement';
-import type { PortSpan } from '@muster/core/confinement';
+import { isConfinableProjectName } from '@muster/core/confinement/ownership';
+import { snapshotOrNull } from '@muster/core/interfaces/cluster-view';
+import type { WatchedRecords } from '@muster/core/interfaces/discovery';
+import type { PortSpan } from '@muster/core/model/limits';
+import type { Machine } from '@muster/core/model/machine';
+import type { Clock } from '@muster/core/runtime/clock';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
+import { withTimeout } from '@muster/core/runtime/timeout';
+import type { JsonFields } from '@muster/core/text/json-fields';
 import { recordFile } from '@muster/host';
 import type { StateFile } from '@muster/host';
 import type { Registry } from '@muster/registry';

@@ -1,11 +1,6 @@
-import { tunnelPort } from '@muster/core';
-import {
-  clientPorts,
-  formatPortSpan,
-  mergePortSpans,
-  projectSliceName,
-} from '@muster/core/confinement';
-import type { PortSpan, StoredLimits } from '@muster/core/confinement';
+import { clientPorts, formatPortSpan, mergePortSpans, projectSliceName } from '@muster/core/confinement/sandbox';
+import { tunnelPort } from '@muster/core/model/encryption';
+import type { PortSpan, StoredLimits } from '@muster/core/model/limits';
 import { addressRules, nftBlock, tableScripts, withSet } from '../nftables/script.ts';
 import type { TablePair } from '../nftables/script.ts';
 

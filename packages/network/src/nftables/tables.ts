@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { MusterError } from '@muster/core';
+import { MusterError } from '@muster/core/runtime/errors';
 import { readFileIfPresent, writeFileAtomically } from '@muster/host';
 import { runProgram } from '@muster/systemd';
 import type { ProgramResult } from '@muster/systemd';

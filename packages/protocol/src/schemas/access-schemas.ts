@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { accessRoles } from '@muster/core';
+import { accessRoles } from '@muster/core/model/access';
 import { projectName } from './project-schemas.ts';
 import { machineId } from './requests.ts';
 import {

@@ -1,13 +1,8 @@
 import * as Type from '@sinclair/typebox';
-import {
-  backupMethods,
-  dataCopyKinds,
-  dataLosses,
-  dataOperationKinds,
-  dataOperationPhases,
-  dataOperationResults,
-  wayBackCodes,
-} from '@muster/core';
+import { dataCopyKinds } from '@muster/core/data/copies';
+import { dataLosses, wayBackCodes } from '@muster/core/data/way-back';
+import { dataOperationKinds, dataOperationPhases, dataOperationResults } from '@muster/core/model/data-operation';
+import { backupMethods } from '@muster/core/options/backup';
 import { machine, snapshotResponse } from './common-responses.ts';
 import { switchParameter } from './queries.ts';
 import { machineId } from './requests.ts';

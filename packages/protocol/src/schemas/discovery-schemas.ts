@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { credentialNameProblem } from '@muster/core';
+import { credentialNameProblem } from '@muster/core/model/credential';
 import { machine, origin, reason, revision, snapshotResponse } from './common-responses.ts';
 import {
   enumOf,

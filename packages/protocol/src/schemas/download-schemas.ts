@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { npmTarballUrl } from '@muster/core/files';
+import { npmTarballUrl } from '@muster/core/files/sources';
 import { bundleDigest } from './bundle-schemas.ts';
 import { namedRequest, objectList, uint } from './schema.ts';
 

@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { tunnelStages } from '@muster/core';
+import { tunnelStages } from '@muster/core/model/encryption';
 import { origin, snapshotResponse } from './common-responses.ts';
 import { enumOf, nullable, strictObject, stringList } from './schema.ts';
 

@@ -1,21 +1,15 @@
-import type {
-  Assignment,
-  Brake,
-  ChangeFailure,
-  ErrorCheck,
-  Identity,
-  MachineLoss,
-  Machine,
-  OperatorMetadata,
-  Maintenance,
-  PackageUpdates,
-  Rebalance,
-  Revision,
-  SettingValues,
-  Unit,
-  UnitState,
-} from '@muster/core';
-import type { Restore } from '@muster/core/recovery';
+import type { Identity } from '@muster/core/model/access';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Brake } from '@muster/core/model/cluster';
+import type { SettingValues } from '@muster/core/model/cluster-settings';
+import type { MachineLoss, Machine, OperatorMetadata } from '@muster/core/model/machine';
+import type { Maintenance } from '@muster/core/model/maintenance';
+import type { Rebalance } from '@muster/core/model/move';
+import type { PackageUpdates } from '@muster/core/model/package-updates';
+import type { ChangeFailure, ErrorCheck } from '@muster/core/model/rolling-update';
+import type { Revision, Unit } from '@muster/core/model/unit';
+import type { UnitState } from '@muster/core/model/unit-state';
+import type { Restore } from '@muster/core/recovery/restore';
 import type { BodyOf } from './schema.ts';
 import type { RecordTransition } from './transition.ts';
 import type { updateGroupPatch } from './update-schemas.ts';

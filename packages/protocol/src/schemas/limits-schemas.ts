@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { maxProjectUnits } from '@muster/core';
+import { maxProjectUnits } from '@muster/core/model/project';
 import { origin, revision, silentSince } from './common-responses.ts';
 import {
   namedObject,

@@ -1,4 +1,4 @@
-import type { Machine, OperatorMetadata, Metadata } from '@muster/core';
+import type { Machine, OperatorMetadata, Metadata } from '@muster/core/model/machine';
 
 /** Allows the same characters as fleet. */
 export function isMetadataKey(key: string): boolean {

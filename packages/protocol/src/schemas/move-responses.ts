@@ -1,5 +1,7 @@
 import * as Type from '@sinclair/typebox';
-import { unitDrainOutcomeTypes, drainStates, moveOrders, rebootStates } from '@muster/core';
+import { unitDrainOutcomeTypes } from '@muster/core/interfaces/explainer';
+import { drainStates, rebootStates } from '@muster/core/model/maintenance';
+import { moveOrders } from '@muster/core/model/move';
 import { machine, origin, reason, revision, snapshotResponse } from './common-responses.ts';
 import {
   enumOf,

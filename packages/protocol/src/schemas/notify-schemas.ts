@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { maxNotifyAfterMs, notifyFormats } from '@muster/core';
+import { maxNotifyAfterMs, notifyFormats } from '@muster/core/model/notify';
 import { origin, revision, silentSince } from './common-responses.ts';
 import {
   enumOf,

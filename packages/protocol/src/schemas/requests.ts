@@ -1,5 +1,6 @@
 import * as Type from '@sinclair/typebox';
-import { checkUnitName, desiredStates } from '@muster/core';
+import { desiredStates } from '@muster/core/model/unit';
+import { checkUnitName } from '@muster/core/unit-file/unit-name';
 import { isMetadataValue } from './metadata.ts';
 import { quoted } from './quoted.ts';
 import {

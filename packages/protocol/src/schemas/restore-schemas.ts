@@ -1,5 +1,6 @@
 import * as Type from '@sinclair/typebox';
-import { restoreAcceptanceOutcomes, restoreHoldStates } from '@muster/core/recovery';
+import { restoreAcceptanceOutcomes } from '@muster/core/acceptance/preview';
+import { restoreHoldStates } from '@muster/core/recovery/restore';
 import { machine, revision, snapshotResponse, time } from './common-responses.ts';
 import { machineId, unitName } from './requests.ts';
 import {

@@ -1,5 +1,6 @@
 import * as Type from '@sinclair/typebox';
-import { certificateStates, proxyStates } from '@muster/core/routes';
+import { certificateStates } from '@muster/core/status/certificate-status';
+import { proxyStates } from '@muster/core/status/proxy-status';
 import { machine, revision, snapshotResponse, time } from './common-responses.ts';
 import {
   enumOf,

@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { maxUnitsPerRequest } from '@muster/core';
+import { maxUnitsPerRequest } from '@muster/core/unit-file/size-limits';
 
 /**
  * The helpers for the schemas of /v1. One schema gives a body its TypeScript type (`index.ts`), its

@@ -1,5 +1,6 @@
 import * as Type from '@sinclair/typebox';
-import { serverBusyReasons, unrestoredMachineReasons } from '@muster/core/recovery';
+import { unrestoredMachineReasons } from '@muster/core/recovery/server-health';
+import { serverBusyReasons } from '@muster/core/recovery/servers';
 import { machine, reason } from './common-responses.ts';
 import {
   enumOf,

@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { restoreNoticeOutcomes } from '@muster/core/recovery';
+import { restoreNoticeOutcomes } from '@muster/core/recovery/notice';
 import {
   enumOf,
   namedRequest,

@@ -1,13 +1,10 @@
 import * as Type from '@sinclair/typebox';
-import {
-  checkStatuses,
-  copyConditions,
-  desiredStates,
-  processExitKinds,
-  pendingUnitCodes,
-  assignmentRoles,
-  machineVerdicts,
-} from '@muster/core';
+import { pendingUnitCodes, machineVerdicts } from '@muster/core/interfaces/explainer';
+import { assignmentRoles } from '@muster/core/model/assignment';
+import { checkStatuses } from '@muster/core/model/check-state';
+import { processExitKinds } from '@muster/core/model/exit-status';
+import { desiredStates } from '@muster/core/model/unit';
+import { copyConditions } from '@muster/core/status/condition';
 import { failedChange } from './change-responses.ts';
 import {
   incrementalListFields,

@@ -1,6 +1,6 @@
 import { lstat, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errorCodeOf } from '@muster/core';
+import { errorCodeOf } from '@muster/core/runtime/errors';
 import { runProgram } from '@muster/systemd';
 import script from './cache-folder.sh' with { type: 'text' };
 

@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';
-import { untilAborted } from '@muster/core';
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
+import { untilAborted } from '@muster/core/runtime/signals';
 import { MachineCaches } from './machine-caches.ts';
 import type { MachineCachesOptions } from './machine-caches.ts';
 

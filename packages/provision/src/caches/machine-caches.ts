@@ -1,5 +1,6 @@
-import { Mutex, untilAborted } from '@muster/core';
-import type { ClockAndLog } from '@muster/core';
+import { Mutex } from '@muster/core/runtime/concurrency';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { untilAborted } from '@muster/core/runtime/signals';
 import { actOnFolder, findCacheFolders, isEmptyFolder } from './cache-folders.ts';
 import type { CacheFolder, CacheRoots } from './cache-folders.ts';
 

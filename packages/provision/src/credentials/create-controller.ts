@@ -1,8 +1,8 @@
 import { CredentialInstaller, credentialFetcherForEtcd } from '@muster/agent';
 import type { FetchCredentialValue, KeptUnitFileCollector } from '@muster/agent';
 import { createApiClient } from '@muster/client';
-import type { Log } from '@muster/core';
-import { messageOf } from '@muster/core';
+import { messageOf } from '@muster/core/runtime/errors';
+import type { Log } from '@muster/core/runtime/log';
 import type { ComponentContext, Config } from '@muster/host';
 import { readApiTls, readMembership, tlsPaths, serviceUrl } from '@muster/host';
 import type { Registry } from '@muster/registry';

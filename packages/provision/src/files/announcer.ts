@@ -1,5 +1,6 @@
-import { Mutex, ReconcileLoop } from '@muster/core';
-import type { Digest } from '@muster/core/files';
+import type { Digest } from '@muster/core/model/bundle';
+import { Mutex } from '@muster/core/runtime/concurrency';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import type { MachineBundlesOptions } from './bundle-parts.ts';
 
 /** How often a non-empty store is listed, to notice bundles that someone has deleted by hand. */

@@ -1,14 +1,14 @@
 import { createHash } from 'node:crypto';
-import { errorCodeOf, linkSignals, MusterError, tryOrNull } from '@muster/core';
-import type { Clock } from '@muster/core';
-import { FilesMismatchError, FilesUnavailableError, bundleLimits } from '@muster/core/files';
-import type {
-  Digest,
-  Manifest,
-  FileSelection,
-  BundleSourceMachine,
-  BundleStore,
-} from '@muster/core/files';
+import { FilesMismatchError, FilesUnavailableError } from '@muster/core/files/errors';
+import { bundleLimits } from '@muster/core/files/manifest';
+import type { Manifest } from '@muster/core/files/manifest';
+import type { FileSelection } from '@muster/core/files/selection';
+import type { BundleStore } from '@muster/core/interfaces/bundle-store';
+import type { BundleSourceMachine } from '@muster/core/interfaces/copy-registry';
+import type { Digest } from '@muster/core/model/bundle';
+import type { Clock } from '@muster/core/runtime/clock';
+import { errorCodeOf, MusterError, tryOrNull } from '@muster/core/runtime/errors';
+import { linkSignals } from '@muster/core/runtime/signals';
 import type { MachineBundlesOptions, RemoteBundleReader } from './bundle-parts.ts';
 
 type FetchParts = Omit<MachineBundlesOptions, 'store'> & {

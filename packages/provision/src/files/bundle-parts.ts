@@ -1,11 +1,9 @@
-import type { ClockAndLog } from '@muster/core';
-import type {
-  BundleCopyRegistry,
-  Digest,
-  Manifest,
-  FileSelection,
-  BundleStore,
-} from '@muster/core/files';
+import type { Manifest } from '@muster/core/files/manifest';
+import type { FileSelection } from '@muster/core/files/selection';
+import type { BundleStore } from '@muster/core/interfaces/bundle-store';
+import type { BundleCopyRegistry } from '@muster/core/interfaces/copy-registry';
+import type { Digest } from '@muster/core/model/bundle';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import type { StateFile } from '@muster/host';
 import type { BundleMetricsRecorder } from '@muster/telemetry';
 

@@ -1,9 +1,11 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fallbackOnErrorCodes } from '@muster/core';
-import type { AgentRegistry, AssignmentDiskStore } from '@muster/core';
-import { bundleImageRepository, bundlesNamedIn } from '@muster/core/files';
-import type { Digest } from '@muster/core/files';
+import { bundlesNamedIn } from '@muster/core/files/bundle-lines';
+import { bundleImageRepository } from '@muster/core/files/bundle-mounts';
+import type { AgentRegistry } from '@muster/core/interfaces/agent-registry';
+import type { AssignmentDiskStore } from '@muster/core/interfaces/local-state';
+import type { Digest } from '@muster/core/model/bundle';
+import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
 
 /** Returns the bundles that the assignments in etcd or in the disk cache name. Throws if unsure. */
 export async function assignedBundles(

@@ -1,6 +1,6 @@
 import { statfs } from 'node:fs/promises';
-import { untilAborted } from '@muster/core';
-import type { AssignmentDiskStore } from '@muster/core';
+import type { AssignmentDiskStore } from '@muster/core/interfaces/local-state';
+import { untilAborted } from '@muster/core/runtime/signals';
 import { openBundleStore } from '@muster/files';
 import type { ComponentContext, MachineRecordUpdater } from '@muster/host';
 import type { Registry } from '@muster/registry';

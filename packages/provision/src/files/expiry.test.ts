@@ -1,5 +1,5 @@
-import { buildSelection } from '@muster/core/files';
-import type { Manifest } from '@muster/core/files';
+import type { Manifest } from '@muster/core/files/manifest';
+import { buildSelection } from '@muster/core/files/selection';
 import { MemoryBundleStore } from '@muster/files';
 import { BundleCluster, bundleOf } from '../testing/bundle-cluster.ts';
 import type { BundleMachine } from '../testing/bundle-cluster.ts';

@@ -1,7 +1,7 @@
 import { getEventListeners } from 'node:events';
-import { StoreUnavailableError } from '@muster/core';
-import { selectedFiles } from '@muster/core/files';
-import { VirtualClock } from '@muster/core/testing';
+import { selectedFiles } from '@muster/core/files/selection';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { hour, minute, BundleCluster, bundleOf } from '../testing/bundle-cluster.ts';
 import { TransferRateMonitor } from './bundle-fetch.ts';
 

@@ -1,6 +1,10 @@
-import { Mutex, ReconcileLoop, untilAborted, getOrCreate, tryOrNull } from '@muster/core';
-import { isSpareBundleCopy } from '@muster/core/files';
-import type { Digest } from '@muster/core/files';
+import { isSpareBundleCopy } from '@muster/core/model/bundle';
+import type { Digest } from '@muster/core/model/bundle';
+import { Mutex } from '@muster/core/runtime/concurrency';
+import { tryOrNull } from '@muster/core/runtime/errors';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
+import { untilAborted } from '@muster/core/runtime/signals';
 import type { BundleAnnouncer } from './announcer.ts';
 import type { MachineBundlesOptions, BundleTimestamps } from './bundle-parts.ts';
 

@@ -1,14 +1,10 @@
-import { Listeners, tryOrNull } from '@muster/core';
-import type { Unsubscribe } from '@muster/core';
-import { FilesNoSpaceError, FilesUnavailableError } from '@muster/core/files';
-import type {
-  AddBundleOptions,
-  Digest,
-  Manifest,
-  BundleProvider,
-  BundleStore,
-  ServedBundles,
-} from '@muster/core/files';
+import { FilesNoSpaceError, FilesUnavailableError } from '@muster/core/files/errors';
+import type { Manifest } from '@muster/core/files/manifest';
+import type { AddBundleOptions, BundleProvider, BundleStore, ServedBundles } from '@muster/core/interfaces/bundle-store';
+import type { Digest } from '@muster/core/model/bundle';
+import type { Unsubscribe } from '@muster/core/runtime/clock';
+import { tryOrNull } from '@muster/core/runtime/errors';
+import { Listeners } from '@muster/core/runtime/listeners';
 import { BundleAnnouncer } from './announcer.ts';
 import { BundleJanitor } from './janitor.ts';
 import { BundleReplicator } from './replicator.ts';

@@ -1,6 +1,7 @@
-import { backoffMs, ReconcileLoop } from '@muster/core';
-import { FilesNoSpaceError } from '@muster/core/files';
-import type { Digest, Bundle } from '@muster/core/files';
+import { FilesNoSpaceError } from '@muster/core/files/errors';
+import type { Digest, Bundle } from '@muster/core/model/bundle';
+import { backoffMs } from '@muster/core/runtime/backoff';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import { bundleResyncIntervalMs } from './announcer.ts';
 import type { MachineBundlesOptions } from './bundle-parts.ts';
 

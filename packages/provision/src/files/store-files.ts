@@ -1,7 +1,8 @@
 import { existsSync } from 'node:fs';
 import { readdir, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isJsonObject, fallbackOnErrorCodes } from '@muster/core';
+import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
+import { isJsonObject } from '@muster/core/text/json-fields';
 import { StateFile } from '@muster/host';
 import type { BundleTimestampsByDigest } from './bundle-parts.ts';
 

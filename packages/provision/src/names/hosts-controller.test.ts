@@ -2,7 +2,7 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import { StoreUnavailableError } from '@muster/core';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import { createClock } from '../../../host/src/runtime/clock.ts';
 import { HostsFileController } from './hosts-controller.ts';
 

@@ -1,5 +1,7 @@
-import { hostsFileLines, MusterError, ReconcileLoop, StoreUnavailableError } from '@muster/core';
-import type { ClockAndLog } from '@muster/core';
+import { hostsFileLines } from '@muster/core/names/hosts-lines';
+import { MusterError, StoreUnavailableError } from '@muster/core/runtime/errors';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import { InotifyWatches } from '@muster/host';
 import type { ComponentContext, MachineRecordUpdater } from '@muster/host';
 import { isStoreCurrent, onStoreCurrentChange } from '@muster/registry';

@@ -1,6 +1,6 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { messageOf, fallbackOnErrorCodes } from '@muster/core';
+import { messageOf, fallbackOnErrorCodes } from '@muster/core/runtime/errors';
 import type { Config, AddFileWatch } from '@muster/host';
 import { HostsFile } from './hosts-file.ts';
 import { containerHostsLimits, writeHostsInPlace } from './open-hosts.ts';

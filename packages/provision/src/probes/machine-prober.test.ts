@@ -8,7 +8,8 @@ import { createServer as createTcpServer } from 'node:net';
 import type { Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Probe, ProbeResult } from '@muster/core';
+import type { ProbeResult } from '@muster/core/interfaces/prober';
+import type { Probe } from '@muster/core/model/check-state';
 import { createClock } from '../../../host/src/runtime/clock.ts';
 import { UnitHealthProber } from './machine-prober.ts';
 

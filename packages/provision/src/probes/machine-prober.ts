@@ -1,7 +1,10 @@
 import { BlockList, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { formatProcessExit, expandSpecifiers, messageOf } from '@muster/core';
-import type { ProbeFailure, Prober, ProbeRequest, ProbeResult } from '@muster/core';
+import type { Prober, ProbeRequest, ProbeResult } from '@muster/core/interfaces/prober';
+import type { ProbeFailure } from '@muster/core/model/check-state';
+import { formatProcessExit } from '@muster/core/model/exit-status';
+import { messageOf } from '@muster/core/runtime/errors';
+import { expandSpecifiers } from '@muster/core/unit-file/unit-name';
 import { CheckCommandRunner, ContainerHealthReader } from '@muster/systemd';
 import type { CheckCommandOptions, CheckCommandResult } from '@muster/systemd';
 import {

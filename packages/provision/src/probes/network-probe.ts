@@ -3,8 +3,10 @@ import type { IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { connect, isIP, isIPv6 } from 'node:net';
 import type { Socket } from 'node:net';
-import { formatTimeSpan, escapeControls } from '@muster/core';
-import type { Probe, ProbeRequest, ProbeResult } from '@muster/core';
+import type { ProbeRequest, ProbeResult } from '@muster/core/interfaces/prober';
+import type { Probe } from '@muster/core/model/check-state';
+import { escapeControls } from '@muster/core/text/printable';
+import { formatTimeSpan } from '@muster/core/text/time-span';
 import { errorCode } from '@muster/host';
 
 export type NetworkProbe = Extract<Probe, { port: number }>;

@@ -1,8 +1,10 @@
 import { createHash } from 'node:crypto';
-import { NotFoundError, StoreUnavailableError } from '@muster/core';
-import { makeManifest } from '@muster/core/files';
-import type { Digest, Manifest, FileSelection } from '@muster/core/files';
-import { VirtualClock } from '@muster/core/testing';
+import { makeManifest } from '@muster/core/files/manifest';
+import type { Manifest } from '@muster/core/files/manifest';
+import type { FileSelection } from '@muster/core/files/selection';
+import type { Digest } from '@muster/core/model/bundle';
+import { NotFoundError, StoreUnavailableError } from '@muster/core/runtime/errors';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { MemoryBundleStore } from '@muster/files';
 import {
   MemoryIdentityStore,

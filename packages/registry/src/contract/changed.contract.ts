@@ -1,4 +1,4 @@
-import type { ChangedRecords } from '@muster/core';
+import type { ChangedRecords } from '@muster/core/interfaces/cluster-view';
 import { MemoryLeaseStore } from '../fake-registry.ts';
 import type { Registry } from '../registry.ts';
 import { facts, placing, report, unitWrite, until } from '../testing/fixture.ts';

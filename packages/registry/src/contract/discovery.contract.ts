@@ -1,5 +1,9 @@
-import { maxCredentialBytes, StoreUnavailableError, StoreUntrustedError } from '@muster/core';
-import type { Address, Credential, CredentialWrite, Leadership } from '@muster/core';
+import type { CredentialWrite } from '@muster/core/interfaces/discovery';
+import type { Leadership } from '@muster/core/interfaces/leadership';
+import type { Address } from '@muster/core/model/address';
+import { maxCredentialBytes } from '@muster/core/model/credential';
+import type { Credential } from '@muster/core/model/credential';
+import { StoreUnavailableError, StoreUntrustedError } from '@muster/core/runtime/errors';
 import { MemoryLeaseStore } from '../fake-registry.ts';
 import type { Registry } from '../registry.ts';
 import { facts, placing, until } from '../testing/fixture.ts';

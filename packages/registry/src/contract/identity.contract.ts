@@ -1,4 +1,4 @@
-import { DuplicateMachineError, StoreUnavailableError } from '@muster/core';
+import { DuplicateMachineError, StoreUnavailableError } from '@muster/core/runtime/errors';
 import { MemoryLeaseStore } from '../fake-registry.ts';
 import type { Registry } from '../registry.ts';
 import { facts, report, until } from '../testing/fixture.ts';

@@ -1,5 +1,5 @@
-import { StoreUnavailableError } from '@muster/core';
-import type { Leadership } from '@muster/core';
+import type { Leadership } from '@muster/core/interfaces/leadership';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import { MemoryLeaseStore } from '../fake-registry.ts';
 import type { Registry } from '../registry.ts';
 import { facts, until } from '../testing/fixture.ts';

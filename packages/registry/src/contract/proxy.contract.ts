@@ -1,4 +1,4 @@
-import { StoreUnavailableError } from '@muster/core';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import { MemoryLeaseStore } from '../fake-registry.ts';
 import type { Registry } from '../registry.ts';
 import { facts, until } from '../testing/fixture.ts';

@@ -1,5 +1,6 @@
-import { recordVersion, StoreUnavailableError, StoreUntrustedError } from '@muster/core';
-import type { Leadership } from '@muster/core';
+import type { Leadership } from '@muster/core/interfaces/leadership';
+import { recordVersion } from '@muster/core/model/releases';
+import { StoreUnavailableError, StoreUntrustedError } from '@muster/core/runtime/errors';
 import { MemoryIdentityStore, MemoryLeaseStore } from '../fake-registry.ts';
 import type { Registry } from '../registry.ts';
 import {

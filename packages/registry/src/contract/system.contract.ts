@@ -1,4 +1,4 @@
-import type { MachineOsStatus } from '@muster/core';
+import type { MachineOsStatus } from '@muster/core/model/update';
 import { MemoryLeaseStore } from '../fake-registry.ts';
 import type { Registry } from '../registry.ts';
 import { facts, placing, until } from '../testing/fixture.ts';

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { StoreUnavailableError } from '@muster/core';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import { Etcd3 } from 'etcd3';
 import { EtcdStore } from './etcd-store.ts';
 import { disableSniForIps } from './server-names.ts';

@@ -3,7 +3,7 @@ import { ExponentialBackoff, handleWhen, noop, retry } from 'cockatiel';
 import type { IPolicy } from 'cockatiel';
 import { Etcd3, GRPCResourceExhastedError, isRecoverableError } from 'etcd3';
 import type { IOptions } from 'etcd3';
-import { realTimer, withTimeout } from '@muster/core';
+import { realTimer, withTimeout } from '@muster/core/runtime/timeout';
 import { isAuthRevisionOutdated, TransportError } from './etcd-errors.ts';
 import { MemberTimeouts } from './member-timeouts.ts';
 import { withRawMessages } from './raw-calls.ts';

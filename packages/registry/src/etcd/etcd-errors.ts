@@ -1,11 +1,6 @@
-import {
-  InvalidInputError,
-  manualPage,
-  messageOf,
-  StoreFullError,
-  StoreUnavailableError,
-} from '@muster/core';
-import type { MusterError } from '@muster/core';
+import { InvalidInputError, messageOf, StoreFullError, StoreUnavailableError } from '@muster/core/runtime/errors';
+import type { MusterError } from '@muster/core/runtime/errors';
+import { manualPage } from '@muster/core/runtime/manual';
 import {
   EtcdError,
   EtcdLeaseInvalidError,

@@ -1,5 +1,5 @@
 import { randomInt } from 'node:crypto';
-import type { Log } from '@muster/core';
+import type { Log } from '@muster/core/runtime/log';
 import type { Etcd3 } from 'etcd3';
 import { connectEtcdMember } from './connect.ts';
 import type { EtcdTls } from './connect.ts';

@@ -1,5 +1,5 @@
 // needs: etcd
-import { StoreUnavailableError } from '@muster/core';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import { startEtcdCluster } from '../testing/etcd-cluster.ts';
 import { until } from '../testing/fixture.ts';
 import { EtcdStore } from './etcd-store.ts';

@@ -1,6 +1,6 @@
 import { createConnection } from 'node:net';
-import { getOrCreate } from '@muster/core';
-import type { EtcdMember } from '@muster/core';
+import type { EtcdMember } from '@muster/core/model/update';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { Etcd3, IMember } from 'etcd3';
 import type { MemberLocation, EtcdMemberDirectory } from '../store/store.ts';
 import { translateEtcdError } from './etcd-errors.ts';

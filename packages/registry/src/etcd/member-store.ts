@@ -1,5 +1,5 @@
-import { fallbackOnError } from '@muster/core';
-import type { MusterError } from '@muster/core';
+import { fallbackOnError } from '@muster/core/runtime/errors';
+import type { MusterError } from '@muster/core/runtime/errors';
 import type { Etcd3 } from 'etcd3';
 import { connectEtcdMember, rejectAfter } from './connect.ts';
 import type { EtcdTls } from './connect.ts';

@@ -1,4 +1,4 @@
-import type { Revision } from '@muster/core';
+import type { Revision } from '@muster/core/model/unit';
 import protobuf from 'protobufjs/minimal.js';
 import { revisionFromInt64 } from './etcd-messages.ts';
 import type { KeyEvent, RangePage, StoredKey, TxnResult } from '../store/store.ts';

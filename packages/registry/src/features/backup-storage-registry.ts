@@ -1,6 +1,8 @@
-import { ConflictError, parseRecord } from '@muster/core';
-import type { Revision, UnitRegistry, UnitWriteResult } from '@muster/core';
-import { formatResticEnv, parseResticEnv } from '@muster/core/recovery';
+import { formatResticEnv, parseResticEnv } from '@muster/core/data/restic-env';
+import type { UnitRegistry, UnitWriteResult } from '@muster/core/interfaces/unit-registry';
+import type { Revision } from '@muster/core/model/unit';
+import { ConflictError } from '@muster/core/runtime/errors';
+import { parseRecord } from '@muster/core/text/json-fields';
 import { encodeBackupStorage, parseBackupStorage } from '../records/backup-storage-codec.ts';
 import { recordWrite, unconditionalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';

@@ -1,7 +1,9 @@
-import { ConflictError } from '@muster/core';
-import type { Clock, Revision, UnitWriteResult } from '@muster/core';
-import { bundlesNamedIn } from '@muster/core/files';
-import type { Digest, Bundle, BundleRegistry } from '@muster/core/files';
+import { bundlesNamedIn } from '@muster/core/files/bundle-lines';
+import type { UnitWriteResult, BundleRegistry } from '@muster/core/interfaces/unit-registry';
+import type { Digest, Bundle } from '@muster/core/model/bundle';
+import type { Revision } from '@muster/core/model/unit';
+import type { Clock } from '@muster/core/runtime/clock';
+import { ConflictError } from '@muster/core/runtime/errors';
 import { etcdTxnLimits, recordWrite, removalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import type { EtcdKeyBuilder } from '../records/keys.ts';

@@ -1,12 +1,9 @@
-import { ConflictError, StoreUnavailableError } from '@muster/core';
-import type { Machine, Revision, Unsubscribe } from '@muster/core';
-import type {
-  BundleCopyRegistry,
-  Digest,
-  ClusterBundleRecords,
-  BundleSourceMachine,
-  BundleReplicationStatus,
-} from '@muster/core/files';
+import type { BundleCopyRegistry, ClusterBundleRecords, BundleSourceMachine } from '@muster/core/interfaces/copy-registry';
+import type { Digest, BundleReplicationStatus } from '@muster/core/model/bundle';
+import type { Machine } from '@muster/core/model/machine';
+import type { Revision } from '@muster/core/model/unit';
+import type { Unsubscribe } from '@muster/core/runtime/clock';
+import { ConflictError, StoreUnavailableError } from '@muster/core/runtime/errors';
 import type { PresenceHeartbeat } from '../presence/presence.ts';
 import { parseMachine } from '../records/codec.ts';
 import { parseBundleReplicas } from '../records/bundle-codec.ts';

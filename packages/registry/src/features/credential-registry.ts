@@ -1,16 +1,9 @@
-import {
-  ConflictError,
-  credentialNameProblem,
-  InvalidInputError,
-  maxCredentialBytes,
-} from '@muster/core';
-import type {
-  Credential,
-  CredentialRegistry,
-  CredentialWrite,
-  Revision,
-  UnitWriteResult,
-} from '@muster/core';
+import type { CredentialRegistry, CredentialWrite } from '@muster/core/interfaces/discovery';
+import type { UnitWriteResult } from '@muster/core/interfaces/unit-registry';
+import { credentialNameProblem, maxCredentialBytes } from '@muster/core/model/credential';
+import type { Credential } from '@muster/core/model/credential';
+import type { Revision } from '@muster/core/model/unit';
+import { ConflictError, InvalidInputError } from '@muster/core/runtime/errors';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import {
   encodeCredential,

@@ -1,5 +1,7 @@
-import { ConflictError, parseRecord } from '@muster/core';
-import type { AlertSettingsRegistry, Revision, UnitWriteResult } from '@muster/core';
+import type { AlertSettingsRegistry, UnitWriteResult } from '@muster/core/interfaces/unit-registry';
+import type { Revision } from '@muster/core/model/unit';
+import { ConflictError } from '@muster/core/runtime/errors';
+import { parseRecord } from '@muster/core/text/json-fields';
 import { recordWrite, unconditionalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import { encodeNotify, parseNotified, parseNotify } from '../records/notify-codec.ts';

@@ -1,5 +1,6 @@
-import { fallbackOnError, Mutex, StoreUnavailableError } from '@muster/core';
-import type { ProxyRegistry } from '@muster/core/routes';
+import type { ProxyRegistry } from '@muster/core/interfaces/proxy-registry';
+import { Mutex } from '@muster/core/runtime/concurrency';
+import { fallbackOnError, StoreUnavailableError } from '@muster/core/runtime/errors';
 import type { PresenceHeartbeat } from '../presence/presence.ts';
 import { parseProxiedPorts } from '../records/route-codec.ts';
 import {

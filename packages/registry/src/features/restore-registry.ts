@@ -1,5 +1,5 @@
-import type { RestoreRegistry, UnitWriteResult } from '@muster/core';
-import { keptCopiesOf } from '@muster/core/recovery';
+import type { RestoreRegistry, UnitWriteResult } from '@muster/core/interfaces/unit-registry';
+import { keptCopiesOf } from '@muster/core/status/kept-copies';
 import { recordWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import { encodeRestore, keptCopyReleaseWrite } from '../records/restore-codec.ts';

@@ -1,5 +1,5 @@
-import { isUpgraded, recordVersion, storeFormat } from '@muster/core';
-import type { UnitWriteResult, UpgradeRegistry } from '@muster/core';
+import type { UnitWriteResult, UpgradeRegistry } from '@muster/core/interfaces/unit-registry';
+import { isUpgraded, recordVersion, storeFormat } from '@muster/core/model/releases';
 import { encodeClusterIdRecord, parseClusterIdRecord } from '../records/codec.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import { encodeRunningRelease } from '../records/running-release-codec.ts';

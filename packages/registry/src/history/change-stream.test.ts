@@ -1,4 +1,4 @@
-import { StoreUntrustedError } from '@muster/core';
+import { StoreUntrustedError } from '@muster/core/runtime/errors';
 import { ChangeStream } from './change-stream.ts';
 import { encodeClusterIdRecord } from '../records/codec.ts';
 import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';

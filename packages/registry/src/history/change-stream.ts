@@ -1,5 +1,8 @@
-import { backoffMs, StoreUnavailableError, groupBy } from '@muster/core';
-import type { ChangeBatch, RecordChange, Revision } from '@muster/core';
+import type { ChangeBatch, RecordChange } from '@muster/core/interfaces/history';
+import type { Revision } from '@muster/core/model/unit';
+import { backoffMs } from '@muster/core/runtime/backoff';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
+import { groupBy } from '@muster/core/runtime/group-by';
 import type { ParsedKeyOf, EtcdKeyBuilder } from '../records/keys.ts';
 import type { RecordKind, RecordOf } from '../records/kind.ts';
 import { recordKinds } from '../records/kinds.ts';

@@ -1,4 +1,4 @@
-import type { Revision } from '@muster/core';
+import type { Revision } from '@muster/core/model/unit';
 import { get } from '../store/store.ts';
 import type { KeyEvent, KeyRange, Store } from '../store/store.ts';
 

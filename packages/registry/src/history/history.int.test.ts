@@ -1,6 +1,7 @@
 // needs: etcd
 // suite: nightly
-import type { ChangeBatch, Revision } from '@muster/core';
+import type { ChangeBatch } from '@muster/core/interfaces/history';
+import type { Revision } from '@muster/core/model/unit';
 import { EtcdStore } from '../etcd/etcd-store.ts';
 import { encodeUnit } from '../records/codec.ts';
 import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';

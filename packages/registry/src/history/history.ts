@@ -1,17 +1,9 @@
-import {
-  HistoryCompactedError,
-  InvalidInputError,
-  linkSignals,
-  StoreUnavailableError,
-  withTimeout,
-} from '@muster/core';
-import type {
-  ChangeBatch,
-  RecordHistory,
-  HistoryQuery,
-  RecordChangeStream,
-  Revision,
-} from '@muster/core';
+import { HistoryCompactedError } from '@muster/core/interfaces/history';
+import type { ChangeBatch, RecordHistory, HistoryQuery, RecordChangeStream } from '@muster/core/interfaces/history';
+import type { Revision } from '@muster/core/model/unit';
+import { InvalidInputError, StoreUnavailableError } from '@muster/core/runtime/errors';
+import { linkSignals } from '@muster/core/runtime/signals';
+import { withTimeout } from '@muster/core/runtime/timeout';
 import { ChangeStream } from './change-stream.ts';
 import { findHistoryEnd } from './history-end.ts';
 import { CompactedError, get, singleKeyRange } from '../store/store.ts';

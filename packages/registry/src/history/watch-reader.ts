@@ -1,4 +1,5 @@
-import type { Clock, Revision } from '@muster/core';
+import type { Revision } from '@muster/core/model/unit';
+import type { Clock } from '@muster/core/runtime/clock';
 import type { KeyEvent, Store, Watch, WatchRange } from '../store/store.ts';
 
 interface WatchedEvents {

@@ -1,5 +1,8 @@
-import { backoffMs, linkSignals, StoreUntrustedError } from '@muster/core';
-import type { LeaderCampaign, Leader, Leadership } from '@muster/core';
+import type { LeaderCampaign, Leadership } from '@muster/core/interfaces/leadership';
+import type { Leader } from '@muster/core/model/cluster';
+import { backoffMs } from '@muster/core/runtime/backoff';
+import { StoreUntrustedError } from '@muster/core/runtime/errors';
+import { linkSignals } from '@muster/core/runtime/signals';
 import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { encodeLeader, parseLeader } from '../records/codec.ts';
 import { EtcdLeadership } from './leadership.ts';

@@ -1,7 +1,6 @@
-import { StoreUnavailableError } from '@muster/core';
-import type { CommitResult } from '@muster/core';
-import { hostCredentialName } from '@muster/core/routes';
-import type { RouteCertificateStore } from '@muster/core/routes';
+import type { CommitResult, RouteCertificateStore } from '@muster/core/interfaces/leadership';
+import { hostCredentialName } from '@muster/core/routes/proxy-credentials';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import { recordWrite, unconditionalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import { encodeCredential } from '../records/discovery-codec.ts';

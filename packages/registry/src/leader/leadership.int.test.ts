@@ -1,5 +1,5 @@
 // needs: etcd
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
 import { EtcdStore } from '../etcd/etcd-store.ts';
 import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { realClock } from '../store/real-clock.ts';

@@ -1,29 +1,21 @@
-import type {
-  UnitAddressesWrite,
-  Brake,
-  ChangeWrite,
-  CommitResult,
-  Leader,
-  Leadership,
-  MachineLoss,
-  Maintenance,
-  AlertState,
-  PlacementChange,
-  Reachability,
-  Rebalance,
-  RequestedMove,
-  Revision,
-  RolloutWrite,
-  PackageUpdates,
-  RebootTaskWrite,
-  TimerWrite,
-  UnitWrite,
-} from '@muster/core';
-import { Mutex } from '@muster/core';
-import type { Digest } from '@muster/core/files';
-import type { KeptCopyRelease, KeptReleaseWrite, Restore } from '@muster/core/recovery';
-import { hostCredentialName } from '@muster/core/routes';
-import type { RouteHost } from '@muster/core/routes';
+import type { UnitAddressesWrite, CommitResult, Leadership, PlacementChange, RolloutWrite, RebootTaskWrite } from '@muster/core/interfaces/leadership';
+import type { UnitWrite } from '@muster/core/interfaces/unit-registry';
+import type { Digest } from '@muster/core/model/bundle';
+import type { Brake, Leader } from '@muster/core/model/cluster';
+import type { MachineLoss } from '@muster/core/model/machine';
+import type { Maintenance } from '@muster/core/model/maintenance';
+import type { Rebalance, RequestedMove } from '@muster/core/model/move';
+import type { AlertState } from '@muster/core/model/notify';
+import type { PackageUpdates } from '@muster/core/model/package-updates';
+import type { Reachability } from '@muster/core/model/reachability';
+import type { ChangeWrite } from '@muster/core/model/rolling-update';
+import type { RouteHost } from '@muster/core/model/route';
+import type { TimerWrite } from '@muster/core/model/timer';
+import type { Revision } from '@muster/core/model/unit';
+import type { KeptCopyRelease, KeptReleaseWrite } from '@muster/core/recovery/kept';
+import type { Restore } from '@muster/core/recovery/restore';
+import { hostCredentialName } from '@muster/core/routes/proxy-credentials';
+import { Mutex } from '@muster/core/runtime/concurrency';
 import { EtcdCredentialRegistry } from '../features/credential-registry.ts';
 import {
   etcdTxnLimits,

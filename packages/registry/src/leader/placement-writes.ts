@@ -1,9 +1,6 @@
-import type {
-  UnitAddressesWrite,
-  RemovalAuditEntry,
-  PlacementChange,
-  Revision,
-} from '@muster/core';
+import type { RemovalAuditEntry } from '@muster/core/interfaces/history';
+import type { UnitAddressesWrite, PlacementChange } from '@muster/core/interfaces/leadership';
+import type { Revision } from '@muster/core/model/unit';
 import { encodeAssignment, encodePlacement } from '../records/codec.ts';
 import { etcdTxnLimits, unconditionalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';

@@ -8,7 +8,7 @@ import { MemberDataReader } from './member-data.ts';
 import { EtcdMembershipClient } from './raft-members.ts';
 import { RosterStore } from './roster.ts';
 import { MaintenanceTurnStore } from './turn-store.ts';
-import type { Revision } from '@muster/core';
+import type { Revision } from '@muster/core/model/unit';
 import { createKeyBuilder } from '../records/keys.ts';
 import type { Store } from '../store/store.ts';
 import { newestKeyGetOp } from '../view/watch-lag.ts';

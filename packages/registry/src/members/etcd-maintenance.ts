@@ -1,5 +1,5 @@
-import { getOrCreate } from '@muster/core';
-import type { Revision } from '@muster/core';
+import type { Revision } from '@muster/core/model/unit';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { AlarmAction, AlarmType } from 'etcd3';
 import type { Etcd3 } from 'etcd3';
 import type { EtcdStore } from '../etcd/etcd-store.ts';

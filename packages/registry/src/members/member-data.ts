@@ -1,9 +1,10 @@
 import { Readable } from 'node:stream';
-import { StoreUnavailableError } from '@muster/core';
-import type { ParseResult, Revision } from '@muster/core';
-import { bundlesNamedIn } from '@muster/core/files';
-import type { Digest } from '@muster/core/files';
-import type { Restore } from '@muster/core/recovery';
+import { bundlesNamedIn } from '@muster/core/files/bundle-lines';
+import type { Digest } from '@muster/core/model/bundle';
+import type { Revision } from '@muster/core/model/unit';
+import type { Restore } from '@muster/core/recovery/restore';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
+import type { ParseResult } from '@muster/core/text/json-fields';
 import type { Etcd3, ISnapshotResponse } from 'etcd3';
 import { translateEtcdError } from '../etcd/etcd-errors.ts';
 import { rangeRequestBounds } from '../etcd/etcd-messages.ts';

@@ -1,5 +1,5 @@
-import { StoreUnavailableError } from '@muster/core';
-import type { SurveyedEtcdMember } from '@muster/core/recovery';
+import type { SurveyedEtcdMember } from '@muster/core/recovery/servers';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import type { IMember } from 'etcd3';
 import type { EtcdStore } from '../etcd/etcd-store.ts';
 import { requireLeaderMetadata } from '../etcd/etcd-watch.ts';

@@ -1,5 +1,5 @@
-import { InvalidInputError } from '@muster/core';
-import type { Machine } from '@muster/core';
+import type { Machine } from '@muster/core/model/machine';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 import { parseMachine } from '../records/codec.ts';
 import { createKeyBuilder } from '../records/keys.ts';
 import type { EtcdKeyBuilder } from '../records/keys.ts';

@@ -1,4 +1,4 @@
-import { StoreUnavailableError } from '@muster/core';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import type { Etcd3 } from 'etcd3';
 import type { EtcdStore } from '../etcd/etcd-store.ts';
 

@@ -1,14 +1,11 @@
-import { InvalidInputError } from '@muster/core';
-import type {
-  Authorities,
-  ClusterSnapshot,
-  Identity,
-  Machine,
-  ParseResult,
-  Revision,
-} from '@muster/core';
-import type { Digest } from '@muster/core/files';
-import type { Restore } from '@muster/core/recovery';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Authorities, Identity } from '@muster/core/model/access';
+import type { Digest } from '@muster/core/model/bundle';
+import type { Machine } from '@muster/core/model/machine';
+import type { Revision } from '@muster/core/model/unit';
+import type { Restore } from '@muster/core/recovery/restore';
+import { InvalidInputError } from '@muster/core/runtime/errors';
+import type { ParseResult } from '@muster/core/text/json-fields';
 import { AlarmAction } from 'etcd3';
 import type { EtcdStore } from '../etcd/etcd-store.ts';
 import { encodeIdentity, parseCaRecord, parseHolder } from '../records/access-codec.ts';

@@ -1,7 +1,9 @@
-import { ConflictError, InvalidInputError, parseRecord } from '@muster/core';
-import type { JsonFields, Revision } from '@muster/core';
-import type { ServerHealth, EtcdMaintenanceLock } from '@muster/core/recovery';
-import { unrestoredMachineReasons } from '@muster/core/recovery';
+import type { Revision } from '@muster/core/model/unit';
+import { unrestoredMachineReasons } from '@muster/core/recovery/server-health';
+import type { ServerHealth, EtcdMaintenanceLock } from '@muster/core/recovery/server-health';
+import { ConflictError, InvalidInputError } from '@muster/core/runtime/errors';
+import { parseRecord } from '@muster/core/text/json-fields';
+import type { JsonFields } from '@muster/core/text/json-fields';
 import { parsePolicy } from '../records/codec.ts';
 import { createKeyBuilder } from '../records/keys.ts';
 import type { EtcdKeyBuilder } from '../records/keys.ts';

@@ -1,5 +1,5 @@
-import { templateOf } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import { encodeUnit } from '../records/codec.ts';
 import { encodeEncryption } from '../records/encryption-codec.ts';
 import type { EtcdKeyBuilder, ParsedKey } from '../records/keys.ts';

@@ -1,6 +1,6 @@
-import { parseRecord } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
-import type { EtcdMaintenanceLock } from '@muster/core/recovery';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { EtcdMaintenanceLock } from '@muster/core/recovery/server-health';
+import { parseRecord } from '@muster/core/text/json-fields';
 import { createKeyBuilder } from '../records/keys.ts';
 import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { encodeServerTurn } from '../records/maintenance-codec.ts';

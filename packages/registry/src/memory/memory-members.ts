@@ -1,4 +1,4 @@
-import type { EtcdMember } from '@muster/core';
+import type { EtcdMember } from '@muster/core/model/update';
 import type { MemberLocation, EtcdMemberDirectory } from '../store/store.ts';
 
 /** The etcd members that a store in memory reports. They do not affect whether it responds. */

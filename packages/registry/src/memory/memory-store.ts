@@ -1,5 +1,6 @@
-import { InvalidInputError, StoreUnavailableError } from '@muster/core';
-import type { Clock, Revision } from '@muster/core';
+import type { Revision } from '@muster/core/model/unit';
+import type { Clock } from '@muster/core/runtime/clock';
+import { InvalidInputError, StoreUnavailableError } from '@muster/core/runtime/errors';
 import { MemoryLeases } from './memory-leases.ts';
 import { MemoryMembers } from './memory-members.ts';
 import { CompactedError, isInRange, eventKey, LeaseGoneError } from '../store/store.ts';

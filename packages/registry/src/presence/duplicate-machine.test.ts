@@ -1,4 +1,4 @@
-import { VirtualClock } from '@muster/core/testing';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { detectDuplicateMachine, wasLeaseRenewed } from './duplicate-machine.ts';
 import type { PresenceRecord } from '../records/codec.ts';
 import { silentLog } from '../fake-registry.ts';

@@ -1,5 +1,5 @@
-import { DuplicateMachineError } from '@muster/core';
-import type { Machine } from '@muster/core';
+import type { Machine } from '@muster/core/model/machine';
+import { DuplicateMachineError } from '@muster/core/runtime/errors';
 import type { PresenceRecord } from '../records/codec.ts';
 import { renewalDeadlineMs } from '../store/renewal-times.ts';
 import type { StoredKey } from '../store/store.ts';

@@ -1,4 +1,4 @@
-import type { Machine } from '@muster/core';
+import type { Machine } from '@muster/core/model/machine';
 import { encodeLoss, parsePresence } from '../records/codec.ts';
 import { newNonce } from '../store/nonce.ts';
 import { get, put, remove } from '../store/store.ts';

@@ -1,5 +1,6 @@
-import type { Clock, LeaseTerm } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import type { LeaseTerm } from '@muster/core/model/lease-term';
+import type { Clock } from '@muster/core/runtime/clock';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { MemoryIdentityStore, MemoryLeaseStore, silentLog } from '../fake-registry.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { openRegistryOn } from '../registry.ts';

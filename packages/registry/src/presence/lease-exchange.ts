@@ -1,4 +1,5 @@
-import { backoffMs, withTimeout } from '@muster/core';
+import { backoffMs } from '@muster/core/runtime/backoff';
+import { withTimeout } from '@muster/core/runtime/timeout';
 import { moveStatesToLease } from './move-records.ts';
 import type { PresenceSession, RegisterOptions } from './presence-options.ts';
 import type { RegistrationContext } from './registration.ts';

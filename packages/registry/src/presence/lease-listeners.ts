@@ -1,4 +1,6 @@
-import type { AgentRegistry, LeaseTerm, Unsubscribe } from '@muster/core';
+import type { AgentRegistry } from '@muster/core/interfaces/agent-registry';
+import type { LeaseTerm } from '@muster/core/model/lease-term';
+import type { Unsubscribe } from '@muster/core/runtime/clock';
 
 /** The callbacks of `AgentRegistry.onLease` and `AgentRegistry.beforeLease`. */
 export class LeaseListeners implements Pick<AgentRegistry, 'onLease' | 'beforeLease'> {

@@ -1,4 +1,4 @@
-import type { LeaseAge } from '@muster/core';
+import type { LeaseAge } from '@muster/core/interfaces/machine-leases';
 import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { inChunks, getKey } from '../store/store.ts';
 import type { Store } from '../store/store.ts';

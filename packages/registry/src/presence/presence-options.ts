@@ -1,9 +1,7 @@
-import type {
-  DuplicateMachineError,
-  EtcdMemberProber,
-  LeaseDiskStore,
-  Revision,
-} from '@muster/core';
+import type { EtcdMemberProber } from '@muster/core/interfaces/etcd-members';
+import type { LeaseDiskStore } from '@muster/core/interfaces/local-state';
+import type { Revision } from '@muster/core/model/unit';
+import type { DuplicateMachineError } from '@muster/core/runtime/errors';
 import type { StoreMetricsObserver } from '../store/observed-store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 

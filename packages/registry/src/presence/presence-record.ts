@@ -1,4 +1,6 @@
-import type { Machine, MachineOsStatus, Revision } from '@muster/core';
+import type { Machine } from '@muster/core/model/machine';
+import type { Revision } from '@muster/core/model/unit';
+import type { MachineOsStatus } from '@muster/core/model/update';
 import type { StoredPresence } from './duplicate-machine.ts';
 import { encodePresence, parsePresence } from '../records/codec.ts';
 import { get, put, unchanged, readKey, getKey } from '../store/store.ts';

@@ -1,6 +1,8 @@
-import { leaseDeadlines, StoreUnavailableError } from '@muster/core';
-import type { Clock, Machine } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import { leaseDeadlines } from '@muster/core/model/lease-term';
+import type { Machine } from '@muster/core/model/machine';
+import type { Clock } from '@muster/core/runtime/clock';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { MemoryIdentityStore, MemoryLeaseStore, silentLog } from '../fake-registry.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { openRegistryOn } from '../registry.ts';

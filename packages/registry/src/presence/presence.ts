@@ -1,11 +1,9 @@
-import {
-  backoffMs,
-  DuplicateMachineError,
-  Listeners,
-  StoreUnavailableError,
-  StoreUntrustedError,
-} from '@muster/core';
-import type { Clock, LeaseTerm, Revision, Unsubscribe } from '@muster/core';
+import type { LeaseTerm } from '@muster/core/model/lease-term';
+import type { Revision } from '@muster/core/model/unit';
+import { backoffMs } from '@muster/core/runtime/backoff';
+import type { Clock, Unsubscribe } from '@muster/core/runtime/clock';
+import { DuplicateMachineError, StoreUnavailableError, StoreUntrustedError } from '@muster/core/runtime/errors';
+import { Listeners } from '@muster/core/runtime/listeners';
 import { RegistrationThrottle } from './registration-throttle.ts';
 import { LeaseReplacer } from './lease-exchange.ts';
 import { LeaseListeners } from './lease-listeners.ts';

@@ -1,4 +1,4 @@
-import { VirtualClock } from '@muster/core/testing';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { RegistrationThrottle } from './registration-throttle.ts';
 
 /** The reads have these durations, and the last is repeated. A negative one fails after that time. */

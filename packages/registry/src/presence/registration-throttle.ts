@@ -1,5 +1,5 @@
-import { StoreUnavailableError } from '@muster/core';
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
 
 /** A read that takes this much longer than the fastest one shows that etcd is overloaded. */
 const lateMs = 500;

@@ -1,5 +1,5 @@
-import { StoreUnavailableError } from '@muster/core';
-import type { StateReport } from '@muster/core';
+import type { StateReport } from '@muster/core/interfaces/agent-registry';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import { etcdTxnLimits } from '../records/conditional-writes.ts';
 import { createKeyBuilder } from '../records/keys.ts';
 import { MemoryStore } from '../memory/memory-store.ts';

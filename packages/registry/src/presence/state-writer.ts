@@ -1,5 +1,6 @@
-import { StoreFullError, StoreUnavailableError } from '@muster/core';
-import type { Revision, StateReport } from '@muster/core';
+import type { StateReport } from '@muster/core/interfaces/agent-registry';
+import type { Revision } from '@muster/core/model/unit';
+import { StoreFullError, StoreUnavailableError } from '@muster/core/runtime/errors';
 import { encodeUnitState } from '../records/state-codec.ts';
 import { chunksFittingTxn, maxPutsOnLease } from '../records/txn-chunks.ts';
 import { newNonce } from '../store/nonce.ts';

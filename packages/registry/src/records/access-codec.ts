@@ -1,5 +1,7 @@
-import { accessRoles, parseRecord } from '@muster/core';
-import type { Authorities, CaKeyPair, Identity, ParseResult, JoinToken } from '@muster/core';
+import { accessRoles } from '@muster/core/model/access';
+import type { Authorities, CaKeyPair, Identity, JoinToken } from '@muster/core/model/access';
+import { parseRecord } from '@muster/core/text/json-fields';
+import type { ParseResult } from '@muster/core/text/json-fields';
 import type { StoredKey } from '../store/store.ts';
 import * as field from './fields.ts';
 import { singletonCodec } from './table-codec.ts';

@@ -1,5 +1,6 @@
-import { parseRecord } from '@muster/core';
-import type { RemovalAuditEntry, ParseResult } from '@muster/core';
+import type { RemovalAuditEntry } from '@muster/core/interfaces/history';
+import { parseRecord } from '@muster/core/text/json-fields';
+import type { ParseResult } from '@muster/core/text/json-fields';
 import type { StoredKey } from '../store/store.ts';
 import { readOrigin } from './fields.ts';
 

@@ -1,4 +1,4 @@
-import type { BackupStorage } from '@muster/core/recovery';
+import type { BackupStorage } from '@muster/core/model/backup-storage';
 import * as field from './fields.ts';
 import { singletonCodec } from './table-codec.ts';
 

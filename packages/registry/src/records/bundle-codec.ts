@@ -1,5 +1,5 @@
-import type { ParseResult } from '@muster/core';
-import type { BundleReplicas, Bundle, BundleCopyRecord } from '@muster/core/files';
+import type { BundleReplicas, Bundle, BundleCopyRecord } from '@muster/core/model/bundle';
+import type { ParseResult } from '@muster/core/text/json-fields';
 import type { StoredKey } from '../store/store.ts';
 import * as field from './fields.ts';
 import { namedCodec, singletonCodec } from './table-codec.ts';

@@ -1,5 +1,5 @@
-import type { Revision } from '@muster/core';
-import type { RouteClaimWrite } from '@muster/core/routes';
+import type { RouteClaimWrite } from '@muster/core/model/route';
+import type { Revision } from '@muster/core/model/unit';
 import type { StoredKey } from '../store/store.ts';
 import { batchWrites, etcdTxnLimits, recordWrite } from './conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from './conditional-writes.ts';

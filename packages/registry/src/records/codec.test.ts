@@ -1,4 +1,4 @@
-import { recordVersion } from '@muster/core';
+import { recordVersion } from '@muster/core/model/releases';
 import { encodeAudit, parseAudit } from './audit-codec.ts';
 import * as records from './codec.ts';
 import * as states from './state-codec.ts';

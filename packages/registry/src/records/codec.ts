@@ -1,39 +1,22 @@
-import {
-  desiredStates,
-  unitFactsOf,
-  policySettingEntries,
-  policySettings,
-  parseRecord,
-  rebootNeedValues,
-  recordVersion,
-  assignmentRoles,
-} from '@muster/core';
-import { readMachineNotes } from '@muster/core/recovery';
-import type {
-  Assignment,
-  Brake,
-  Capacity,
-  JsonFields,
-  MachineLoss,
-  BackupFault,
-  ExistingDiskImage,
-  LowDataDisk,
-  Machine,
-  MachineRestartCounters,
-  OperatorMetadata,
-  MachineOsStatus,
-  ParseResult,
-  Placement,
-  Policy,
-  PolicySetting,
-  Revision,
-  UfwClosedPort,
-  Unit,
-  UnitWrite,
-  FirewallSettings,
-  Leader,
-  UncheckedStart,
-} from '@muster/core';
+import type { UnitWrite } from '@muster/core/interfaces/unit-registry';
+import { assignmentRoles } from '@muster/core/model/assignment';
+import type { Assignment, Placement } from '@muster/core/model/assignment';
+import type { UncheckedStart } from '@muster/core/model/backup-group';
+import type { Brake, Leader } from '@muster/core/model/cluster';
+import { policySettingEntries, policySettings } from '@muster/core/model/cluster-settings';
+import type { Policy, PolicySetting } from '@muster/core/model/cluster-settings';
+import type { FirewallSettings } from '@muster/core/model/firewall';
+import type { Capacity, MachineLoss, BackupFault, ExistingDiskImage, LowDataDisk, Machine, OperatorMetadata } from '@muster/core/model/machine';
+import { recordVersion } from '@muster/core/model/releases';
+import type { UfwClosedPort } from '@muster/core/model/ufw';
+import { desiredStates } from '@muster/core/model/unit';
+import type { MachineRestartCounters, Revision, Unit } from '@muster/core/model/unit';
+import { rebootNeedValues } from '@muster/core/model/update';
+import type { MachineOsStatus } from '@muster/core/model/update';
+import { readMachineNotes } from '@muster/core/recovery/machine-notes';
+import { parseRecord } from '@muster/core/text/json-fields';
+import type { JsonFields, ParseResult } from '@muster/core/text/json-fields';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 import type { StoredKey } from '../store/store.ts';
 import {
   encodeDesiredState,

@@ -1,4 +1,4 @@
-import { StoreUnavailableError } from '@muster/core';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import { batchWrites, commitWritesInBatches } from './conditional-writes.ts';
 import type { ConditionalWrite } from './conditional-writes.ts';
 import { MemoryStore } from '../memory/memory-store.ts';

@@ -1,12 +1,9 @@
-import { parseRecord } from '@muster/core';
-import type {
-  Address,
-  Credential,
-  CredentialWrite,
-  StickyPin,
-  StickyPinFields,
-  ParseResult,
-} from '@muster/core';
+import type { CredentialWrite } from '@muster/core/interfaces/discovery';
+import type { Address } from '@muster/core/model/address';
+import type { Credential } from '@muster/core/model/credential';
+import type { StickyPin, StickyPinFields } from '@muster/core/model/pin';
+import { parseRecord } from '@muster/core/text/json-fields';
+import type { ParseResult } from '@muster/core/text/json-fields';
 import { put, remove } from '../store/store.ts';
 import type { Delete, Put, StoredKey } from '../store/store.ts';
 import { routePathFields } from './route-codec.ts';

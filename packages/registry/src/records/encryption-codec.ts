@@ -1,5 +1,5 @@
-import { tunnelStages } from '@muster/core';
-import type { EncryptionSettings, TunnelPeer, TunnelReport } from '@muster/core';
+import { tunnelStages } from '@muster/core/model/encryption';
+import type { EncryptionSettings, TunnelPeer, TunnelReport } from '@muster/core/model/encryption';
 import * as field from './fields.ts';
 import { singletonCodec } from './table-codec.ts';
 

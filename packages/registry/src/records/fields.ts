@@ -1,4 +1,5 @@
-import type { JsonFields, Origin } from '@muster/core';
+import type { Origin } from '@muster/core/model/unit';
+import type { JsonFields } from '@muster/core/text/json-fields';
 
 /** Reads one field of a JSON object. Returns undefined if it is absent, and throws if damaged. */
 export type Reader<T> = (f: JsonFields, name: string) => T;

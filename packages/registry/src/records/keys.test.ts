@@ -1,4 +1,4 @@
-import { InvalidInputError } from '@muster/core';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 import { createKeyBuilder } from './keys.ts';
 import { isInRange } from '../store/store.ts';
 

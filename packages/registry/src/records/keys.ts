@@ -1,4 +1,4 @@
-import { InvalidInputError } from '@muster/core';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 import { prefixRange } from '../store/store.ts';
 import type { KeyRange } from '../store/store.ts';
 import type { KeyParts, RecordKind } from './kind.ts';

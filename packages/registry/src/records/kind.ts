@@ -1,4 +1,6 @@
-import type { ChangedRecords, ClusterSnapshot, ParseResult, Log } from '@muster/core';
+import type { ChangedRecords, ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Log } from '@muster/core/runtime/log';
+import type { ParseResult } from '@muster/core/text/json-fields';
 import type { StoredKey } from '../store/store.ts';
 
 /** The variable parts of a key, by name. The part `number` is a positive integer. */

@@ -1,4 +1,5 @@
-import type { ParseResult, RecordChange } from '@muster/core';
+import type { RecordChange } from '@muster/core/interfaces/history';
+import type { ParseResult } from '@muster/core/text/json-fields';
 import type { StoredKey } from '../store/store.ts';
 import { parseHolder } from './access-codec.ts';
 import { parseRollingUpdate } from './rolling-update-codec.ts';

@@ -1,4 +1,4 @@
-import type { MachineData } from '@muster/core';
+import type { MachineData } from '@muster/core/model/data-copy';
 import * as field from './fields.ts';
 import { namedCodec } from './table-codec.ts';
 

@@ -1,13 +1,8 @@
-import { drainStates, rebootStates } from '@muster/core';
-import type {
-  DrainTask,
-  JsonFields,
-  MaintenanceTask,
-  Maintenance,
-  RebootTask,
-  UpdateGroup,
-} from '@muster/core';
-import type { EtcdMaintenanceLock } from '@muster/core/recovery';
+import { drainStates, rebootStates } from '@muster/core/model/maintenance';
+import type { DrainTask, MaintenanceTask, Maintenance, RebootTask } from '@muster/core/model/maintenance';
+import type { UpdateGroup } from '@muster/core/model/update';
+import type { EtcdMaintenanceLock } from '@muster/core/recovery/server-health';
+import type { JsonFields } from '@muster/core/text/json-fields';
 import * as field from './fields.ts';
 import { namedCodec, pickFields, singletonCodec } from './table-codec.ts';
 

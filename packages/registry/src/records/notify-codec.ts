@@ -1,5 +1,5 @@
-import { notifyFormats } from '@muster/core';
-import type { AlertState, NotifySettings } from '@muster/core';
+import { notifyFormats } from '@muster/core/model/notify';
+import type { AlertState, NotifySettings } from '@muster/core/model/notify';
 import * as field from './fields.ts';
 import { singletonCodec } from './table-codec.ts';
 

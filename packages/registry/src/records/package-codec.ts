@@ -1,21 +1,5 @@
-import {
-  installScopes,
-  packageStates,
-  soakFaultCauses,
-  undoStages,
-  undoStates,
-} from '@muster/core';
-import type {
-  Canary,
-  FailedUpgrade,
-  MachineUndo,
-  PackageChange,
-  PackageReport,
-  PackageUpdates,
-  ReleaseUpgradeReport,
-  SoakFault,
-  UndoReport,
-} from '@muster/core';
+import { installScopes, packageStates, soakFaultCauses, undoStages, undoStates } from '@muster/core/model/package-updates';
+import type { Canary, FailedUpgrade, MachineUndo, PackageChange, PackageReport, PackageUpdates, ReleaseUpgradeReport, SoakFault, UndoReport } from '@muster/core/model/package-updates';
 import * as field from './fields.ts';
 import { namedCodec } from './table-codec.ts';
 

@@ -1,14 +1,12 @@
-import { attemptSteps, desiredStates, groupBy, parseRecord, removalPolicies } from '@muster/core';
-import type {
-  JsonFields,
-  Handover,
-  ParseResult,
-  Project,
-  ProjectRevision,
-  RevisionUnitEntry,
-  SyncAttempt,
-} from '@muster/core';
-import type { StoredLimits } from '@muster/core/confinement';
+import type { StoredLimits } from '@muster/core/model/limits';
+import { removalPolicies } from '@muster/core/model/project';
+import type { Handover, Project, ProjectRevision, RevisionUnitEntry } from '@muster/core/model/project';
+import { attemptSteps } from '@muster/core/model/sync-attempt';
+import type { SyncAttempt } from '@muster/core/model/sync-attempt';
+import { desiredStates } from '@muster/core/model/unit';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { parseRecord } from '@muster/core/text/json-fields';
+import type { JsonFields, ParseResult } from '@muster/core/text/json-fields';
 import type { StoredKey } from '../store/store.ts';
 import * as field from './fields.ts';
 import { namedCodec } from './table-codec.ts';

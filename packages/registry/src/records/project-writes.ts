@@ -1,6 +1,8 @@
-import { InvalidInputError } from '@muster/core';
-import type { Origin, Project, ProjectRevisionSwitch, RolloutWrite } from '@muster/core';
-import type { ProjectLimitsWrite } from '@muster/core/confinement';
+import type { RolloutWrite } from '@muster/core/interfaces/leadership';
+import type { ProjectRevisionSwitch, ProjectLimitsWrite } from '@muster/core/interfaces/projects';
+import type { Project } from '@muster/core/model/project';
+import type { Origin } from '@muster/core/model/unit';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 import { newNonce } from '../store/nonce.ts';
 import { put, remove } from '../store/store.ts';
 import { etcdTxnLimits, recordWrite, unconditionalWrite } from './conditional-writes.ts';

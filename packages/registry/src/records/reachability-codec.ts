@@ -1,4 +1,4 @@
-import type { Reachability } from '@muster/core';
+import type { Reachability } from '@muster/core/model/reachability';
 import * as field from './fields.ts';
 import { singletonCodec } from './table-codec.ts';
 

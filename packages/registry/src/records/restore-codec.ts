@@ -1,5 +1,6 @@
-import { restoreHoldStates } from '@muster/core/recovery';
-import type { KeptCopyRelease, KeptReleaseWrite, Restore } from '@muster/core/recovery';
+import type { KeptCopyRelease, KeptReleaseWrite } from '@muster/core/recovery/kept';
+import { restoreHoldStates } from '@muster/core/recovery/restore';
+import type { Restore } from '@muster/core/recovery/restore';
 import { put } from '../store/store.ts';
 import { newNonce } from '../store/nonce.ts';
 import type { ConditionalWrite } from './conditional-writes.ts';

@@ -1,19 +1,9 @@
-import {
-  blueGreenStages,
-  changeFailureCodes,
-  errorCheckResults,
-  groupBy,
-  parseRecord,
-  escapeControls,
-} from '@muster/core';
-import type {
-  RollingUpdate,
-  RollingUpdateFields,
-  ChangeFailure,
-  ErrorCheck,
-  ParseResult,
-  RollingRequestGroup,
-} from '@muster/core';
+import { blueGreenStages, changeFailureCodes, errorCheckResults } from '@muster/core/model/rolling-update';
+import type { RollingUpdate, RollingUpdateFields, ChangeFailure, ErrorCheck, RollingRequestGroup } from '@muster/core/model/rolling-update';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { parseRecord } from '@muster/core/text/json-fields';
+import type { ParseResult } from '@muster/core/text/json-fields';
+import { escapeControls } from '@muster/core/text/printable';
 import type { StoredKey } from '../store/store.ts';
 import * as field from './fields.ts';
 

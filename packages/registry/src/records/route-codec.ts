@@ -1,6 +1,8 @@
-import { ConflictError, parseRecord } from '@muster/core';
-import type { CaKeyPair, JsonFields, ParseResult } from '@muster/core';
-import type { AcmeAccount, ProxyReport, RouteHost, RoutePath } from '@muster/core/routes';
+import type { CaKeyPair } from '@muster/core/model/access';
+import type { AcmeAccount, ProxyReport, RouteHost, RoutePath } from '@muster/core/model/route';
+import { ConflictError } from '@muster/core/runtime/errors';
+import { parseRecord } from '@muster/core/text/json-fields';
+import type { JsonFields, ParseResult } from '@muster/core/text/json-fields';
 import type { StoredKey } from '../store/store.ts';
 import * as field from './fields.ts';
 import { namedCodec, singletonCodec } from './table-codec.ts';

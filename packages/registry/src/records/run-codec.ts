@@ -1,5 +1,6 @@
-import { jobRunOutcomes } from '@muster/core';
-import type { JsonFields, JobRun, JobRuns } from '@muster/core';
+import { jobRunOutcomes } from '@muster/core/model/job-run';
+import type { JobRun, JobRuns } from '@muster/core/model/job-run';
+import type { JsonFields } from '@muster/core/text/json-fields';
 import * as field from './fields.ts';
 import { namedCodec } from './table-codec.ts';
 

@@ -1,4 +1,4 @@
-import type { RunningRelease } from '@muster/core';
+import type { RunningRelease } from '@muster/core/model/releases';
 import * as field from './fields.ts';
 import { namedCodec } from './table-codec.ts';
 

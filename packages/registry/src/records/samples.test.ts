@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { recordVersion } from '@muster/core';
+import { recordVersion } from '@muster/core/model/releases';
 import { encodeIdentity } from './access-codec.ts';
 import { encodeAudit } from './audit-codec.ts';
 import { encodeRollingUpdate } from './rolling-update-codec.ts';

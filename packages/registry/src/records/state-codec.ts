@@ -1,11 +1,10 @@
-import {
-  parseRecord,
-  parseCheckState,
-  parseCrashRecord,
-  parseProcessExit,
-  jobRunStages,
-} from '@muster/core';
-import type { JsonFields, ParseResult, StateReport, UnitState } from '@muster/core';
+import type { StateReport } from '@muster/core/interfaces/agent-registry';
+import { parseCheckState, parseCrashRecord } from '@muster/core/model/check-state';
+import { parseProcessExit } from '@muster/core/model/exit-status';
+import { jobRunStages } from '@muster/core/model/job-run';
+import type { UnitState } from '@muster/core/model/unit-state';
+import { parseRecord } from '@muster/core/text/json-fields';
+import type { JsonFields, ParseResult } from '@muster/core/text/json-fields';
 import { timerStateFields } from './timer-codec.ts';
 import * as field from './fields.ts';
 import type { StoredKey } from '../store/store.ts';

@@ -1,5 +1,5 @@
-import { parseRecord } from '@muster/core';
-import type { ParseResult } from '@muster/core';
+import { parseRecord } from '@muster/core/text/json-fields';
+import type { ParseResult } from '@muster/core/text/json-fields';
 import type { StoredKey } from '../store/store.ts';
 import { tableReader } from './fields.ts';
 import type { FieldReaderTable } from './fields.ts';

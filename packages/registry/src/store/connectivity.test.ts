@@ -1,5 +1,5 @@
-import { VirtualClock } from '@muster/core/testing';
-import { InvalidInputError, StoreUnavailableError, StoreUntrustedError } from '@muster/core';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
+import { InvalidInputError, StoreUnavailableError, StoreUntrustedError } from '@muster/core/runtime/errors';
 import { ConnectivityTracker, leaseElectionGraceMs } from './connectivity.ts';
 import { MemberUnavailableError } from './store.ts';
 

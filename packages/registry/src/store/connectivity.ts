@@ -1,5 +1,7 @@
-import type { Clock, Revision, StoreConnectivity, Unsubscribe } from '@muster/core';
-import { StoreFullError, StoreUnavailableError } from '@muster/core';
+import type { StoreConnectivity } from '@muster/core/interfaces/leadership';
+import type { Revision } from '@muster/core/model/unit';
+import type { Clock, Unsubscribe } from '@muster/core/runtime/clock';
+import { StoreFullError, StoreUnavailableError } from '@muster/core/runtime/errors';
 import {
   ResponseTooLargeError,
   CompactedError,

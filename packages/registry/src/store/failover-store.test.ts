@@ -1,5 +1,5 @@
-import { StoreUnavailableError } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { FailoverStore } from './failover-store.ts';
 import type { MemberConnection } from './member-choice.ts';

@@ -1,5 +1,6 @@
-import { backoffMs } from '@muster/core';
-import type { Clock, Revision, Unsubscribe } from '@muster/core';
+import type { Revision } from '@muster/core/model/unit';
+import { backoffMs } from '@muster/core/runtime/backoff';
+import type { Clock, Unsubscribe } from '@muster/core/runtime/clock';
 import { MemberSelector, memberSuspectAfterMs } from './member-choice.ts';
 import type { MemberConnection, MemberSelectorOptions } from './member-choice.ts';
 import { MemberUnavailableError } from './store.ts';

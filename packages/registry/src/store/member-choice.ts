@@ -1,5 +1,6 @@
-import { backoffMs } from '@muster/core';
-import type { Clock, Log, Unsubscribe } from '@muster/core';
+import { backoffMs } from '@muster/core/runtime/backoff';
+import type { Clock, Unsubscribe } from '@muster/core/runtime/clock';
+import type { Log } from '@muster/core/runtime/log';
 import { MemberUnavailableError, getKey } from './store.ts';
 import type { Store } from './store.ts';
 

@@ -1,4 +1,4 @@
-import type { RemoteCallOutcome } from '@muster/core';
+import type { RemoteCallOutcome } from '@muster/core/runtime/call-observer';
 import { MemoryLeaseStore, openFakeRegistry } from '../fake-registry.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { storeWithMetrics } from './observed-store.ts';

@@ -1,4 +1,4 @@
-import type { CallMetricsObserver } from '@muster/core';
+import type { CallMetricsObserver } from '@muster/core/runtime/call-observer';
 import { isErrorResponse } from './connectivity.ts';
 import type { Store, Txn } from './store.ts';
 

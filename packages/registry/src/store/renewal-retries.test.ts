@@ -1,4 +1,4 @@
-import { VirtualClock } from '@muster/core/testing';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { storeWithLeaseRetries } from './renewal-retries.ts';
 import { MemberUnavailableError } from './store.ts';

@@ -1,5 +1,5 @@
-import { withTimeout } from '@muster/core';
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
+import { withTimeout } from '@muster/core/runtime/timeout';
 import { maxSendsPerRenewal } from './renewal-times.ts';
 import { sleepUntilAborted } from './sleep.ts';
 import { MemberUnavailableError } from './store.ts';

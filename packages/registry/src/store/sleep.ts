@@ -1,5 +1,5 @@
-import type { Clock } from '@muster/core';
-import { linkSignals } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
+import { linkSignals } from '@muster/core/runtime/signals';
 
 /** Sleeps for `ms`, or until one of the signals aborts. */
 export async function sleepUntilAborted(

@@ -1,5 +1,6 @@
-import { StoreUnavailableError } from '@muster/core';
-import type { EtcdMember, Revision } from '@muster/core';
+import type { Revision } from '@muster/core/model/unit';
+import type { EtcdMember } from '@muster/core/model/update';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
 
 /**
  * The store as the rest of this package sees it: keys, revisions, leases and watches as in etcd.

@@ -1,4 +1,8 @@
-import type { EtcdIdentityStore, Log, PlacementChange, StateReport, UnitWrite } from '@muster/core';
+import type { StateReport } from '@muster/core/interfaces/agent-registry';
+import type { PlacementChange } from '@muster/core/interfaces/leadership';
+import type { EtcdIdentityStore } from '@muster/core/interfaces/local-state';
+import type { UnitWrite } from '@muster/core/interfaces/unit-registry';
+import type { Log } from '@muster/core/runtime/log';
 import type { MachineSelfReport } from '../presence/presence-record.ts';
 import type { Registry } from '../registry.ts';
 import type { StoredKey } from '../store/store.ts';

@@ -1,20 +1,15 @@
-import { restartCountersFor, InvalidInputError } from '@muster/core';
-import type {
-  Assignment,
-  Brake,
-  Machine,
-  PackingStrategy,
-  RescheduleHistory,
-  Rebalance,
-  AssignmentRole,
-  StateReport,
-  Unit,
-  UnitRegistry,
-  UnitWrite,
-  UnitWriteResult,
-} from '@muster/core';
-import type { Restore } from '@muster/core/recovery';
-import type { RouteClaimWrite } from '@muster/core/routes';
+import type { StateReport } from '@muster/core/interfaces/agent-registry';
+import type { UnitRegistry, UnitWrite, UnitWriteResult } from '@muster/core/interfaces/unit-registry';
+import type { Assignment, RescheduleHistory, AssignmentRole } from '@muster/core/model/assignment';
+import type { Brake } from '@muster/core/model/cluster';
+import type { PackingStrategy } from '@muster/core/model/cluster-settings';
+import type { Machine } from '@muster/core/model/machine';
+import type { Rebalance } from '@muster/core/model/move';
+import { restartCountersFor } from '@muster/core/model/restart-counters';
+import type { RouteClaimWrite } from '@muster/core/model/route';
+import type { Unit } from '@muster/core/model/unit';
+import type { Restore } from '@muster/core/recovery/restore';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 import {
   encodeAssignment,
   encodeBrake,

@@ -1,4 +1,4 @@
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
 import { realClock } from '../store/real-clock.ts';
 
 /**

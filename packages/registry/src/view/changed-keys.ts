@@ -1,4 +1,4 @@
-import type { ChangedRecords } from '@muster/core';
+import type { ChangedRecords } from '@muster/core/interfaces/cluster-view';
 import type { ParsedKey } from '../records/keys.ts';
 import type { KeyParts, RecordKind } from '../records/kind.ts';
 import { recordKinds } from '../records/kinds.ts';

@@ -1,4 +1,6 @@
-import type { ClusterSnapshot, CorruptRecord, Revision } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { CorruptRecord } from '@muster/core/model/cluster';
+import type { Revision } from '@muster/core/model/unit';
 import { parseClusterIdRecord } from '../records/codec.ts';
 import type { ParsedKey, EtcdKeyBuilder } from '../records/keys.ts';
 import { recordOrNull } from '../records/kind.ts';

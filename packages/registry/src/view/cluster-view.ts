@@ -1,12 +1,8 @@
-import { Listeners, StoreUnavailableError } from '@muster/core';
-import type {
-  ChangeTracker,
-  ClusterSnapshot,
-  ClusterView,
-  DisplayView,
-  Revision,
-  Unsubscribe,
-} from '@muster/core';
+import type { ChangeTracker, ClusterSnapshot, ClusterView, DisplayView } from '@muster/core/interfaces/cluster-view';
+import type { Revision } from '@muster/core/model/unit';
+import type { Unsubscribe } from '@muster/core/runtime/clock';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
+import { Listeners } from '@muster/core/runtime/listeners';
 import { ChangedKeys } from './changed-keys.ts';
 import { ClusterRecordCache } from './cluster-model.ts';
 import type { ConnectivityTracker } from '../store/connectivity.ts';

@@ -1,4 +1,4 @@
-import type { Revision } from '@muster/core';
+import type { Revision } from '@muster/core/model/unit';
 import type { KeyEvent, StoredKey } from '../store/store.ts';
 
 /** A change of one key. `stored` is null if the key was removed. */

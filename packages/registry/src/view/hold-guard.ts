@@ -1,6 +1,6 @@
-import { fallbackOnError } from '@muster/core';
-import type { Revision } from '@muster/core';
-import { isRestorePending, RestoreHeldError } from '@muster/core/recovery';
+import type { Revision } from '@muster/core/model/unit';
+import { isRestorePending, RestoreHeldError } from '@muster/core/recovery/restore';
+import { fallbackOnError } from '@muster/core/runtime/errors';
 import { parseRestore } from '../records/restore-codec.ts';
 import { unchanged, getKey } from '../store/store.ts';
 import type { Compare } from '../store/store.ts';

@@ -1,4 +1,4 @@
-import { VirtualClock } from '@muster/core/testing';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { ConnectivityTracker } from '../store/connectivity.ts';
 import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { realClock } from '../store/real-clock.ts';

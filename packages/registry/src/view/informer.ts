@@ -1,6 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
-import { backoffMs, Listeners, StoreUnavailableError, StoreUntrustedError } from '@muster/core';
-import type { Revision } from '@muster/core';
+import type { Revision } from '@muster/core/model/unit';
+import { backoffMs } from '@muster/core/runtime/backoff';
+import { StoreUnavailableError, StoreUntrustedError } from '@muster/core/runtime/errors';
+import { Listeners } from '@muster/core/runtime/listeners';
 import type { ConnectivityTracker } from '../store/connectivity.ts';
 import { changesFromEvents, diffKeys } from './diff.ts';
 import type { KeyChange, KeyRevisions } from './diff.ts';

@@ -1,5 +1,6 @@
-import { StoreUnavailableError } from '@muster/core';
-import type { ClusterSnapshot, Identity } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Identity } from '@muster/core/model/access';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import { parseHolder } from '../records/access-codec.ts';
 import { parseClusterIdRecord } from '../records/codec.ts';
 import { recordOrNull } from '../records/kind.ts';

@@ -1,5 +1,6 @@
-import { StoreUntrustedError } from '@muster/core';
-import type { Assignment, Revision } from '@muster/core';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Revision } from '@muster/core/model/unit';
+import { StoreUntrustedError } from '@muster/core/runtime/errors';
 import { parseAssignment, parseClusterIdRecord } from '../records/codec.ts';
 import { createKeyBuilder } from '../records/keys.ts';
 import { get, getKey } from '../store/store.ts';

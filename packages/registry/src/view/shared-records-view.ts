@@ -1,5 +1,6 @@
-import { Listeners, StoreUnavailableError } from '@muster/core';
-import type { WatchedRecords, RecordCacheSnapshot } from '@muster/core';
+import type { WatchedRecords, RecordCacheSnapshot } from '@muster/core/interfaces/discovery';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
+import { Listeners } from '@muster/core/runtime/listeners';
 import { singleKeyRange } from '../store/store.ts';
 import type { KeyRange } from '../store/store.ts';
 import { recordOrWarn } from '../records/kind.ts';

@@ -1,5 +1,5 @@
-import type { ClockAndLog } from '@muster/core';
-import { StoreUnavailableError } from '@muster/core';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import type { EtcdKeyBuilder } from '../records/keys.ts';
 import type { KeyRange, RangePage, Store } from '../store/store.ts';
 import { get } from '../store/store.ts';

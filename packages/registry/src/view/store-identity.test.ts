@@ -1,5 +1,5 @@
-import type { EtcdIdentityRecord } from '@muster/core';
-import type { RestoreHoldState } from '@muster/core/recovery';
+import type { EtcdIdentityRecord } from '@muster/core/interfaces/local-state';
+import type { RestoreHoldState } from '@muster/core/recovery/restore';
 import { MemoryIdentityStore, silentLog } from '../fake-registry.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { encodeClusterIdRecord } from '../records/codec.ts';

@@ -1,13 +1,14 @@
-import { Listeners, manualPage, Mutex, storeFormat, StoreUntrustedError } from '@muster/core';
-import type {
-  Revision,
-  EtcdIdentityRecord,
-  EtcdIdentityStore,
-  Unsubscribe,
-  ClockAndLog,
-} from '@muster/core';
-import { isRestorePending } from '@muster/core/recovery';
-import type { Restore } from '@muster/core/recovery';
+import type { EtcdIdentityRecord, EtcdIdentityStore } from '@muster/core/interfaces/local-state';
+import { storeFormat } from '@muster/core/model/releases';
+import type { Revision } from '@muster/core/model/unit';
+import { isRestorePending } from '@muster/core/recovery/restore';
+import type { Restore } from '@muster/core/recovery/restore';
+import type { Unsubscribe } from '@muster/core/runtime/clock';
+import { Mutex } from '@muster/core/runtime/concurrency';
+import { StoreUntrustedError } from '@muster/core/runtime/errors';
+import { Listeners } from '@muster/core/runtime/listeners';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { manualPage } from '@muster/core/runtime/manual';
 import { encodeClusterIdRecord, parseClusterIdRecord } from '../records/codec.ts';
 import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { parseRestore } from '../records/restore-codec.ts';

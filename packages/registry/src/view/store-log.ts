@@ -1,4 +1,4 @@
-import type { EtcdIdentityRecord, RaftLogIdentity } from '@muster/core';
+import type { EtcdIdentityRecord, RaftLogIdentity } from '@muster/core/interfaces/local-state';
 import type { RaftLogPosition } from '../store/store.ts';
 
 /** The lowest log position that the known store can have now. See `RaftLogPosition`. */

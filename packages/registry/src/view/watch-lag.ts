@@ -1,4 +1,4 @@
-import type { Revision } from '@muster/core';
+import type { Revision } from '@muster/core/model/unit';
 import { get, isInRange } from '../store/store.ts';
 import type { Get, KeyRange, RangePage, StoredKey } from '../store/store.ts';
 

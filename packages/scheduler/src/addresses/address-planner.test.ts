@@ -1,5 +1,5 @@
-import { buildHostNameTable } from '@muster/core';
-import type { UnitAddressesWrite } from '@muster/core';
+import type { UnitAddressesWrite } from '@muster/core/interfaces/leadership';
+import { buildHostNameTable } from '@muster/core/names/name-table';
 import * as fc from 'fast-check';
 import { Planner } from '../planner/planner.ts';
 import { ChangeFinder } from '../testing/change-finder.ts';

@@ -1,5 +1,6 @@
-import type { UnitAddressesWrite, ChangedRecords } from '@muster/core';
-import { routeHostRefsOf } from '@muster/core/routes';
+import type { ChangedRecords } from '@muster/core/interfaces/cluster-view';
+import type { UnitAddressesWrite } from '@muster/core/interfaces/leadership';
+import { routeHostRefsOf } from '@muster/core/routes/host-references';
 import { instancesOf } from '../model/workload.ts';
 import type { Model } from '../model/model.ts';
 import type { FailedMachineTimes, Plan } from '../placement/plan.ts';

@@ -1,8 +1,13 @@
-import type { ClusterSnapshot } from '@muster/core';
-import { isRolledOut, unitFactsIn, currentProjectRevision, withoutSurgePrefix } from '@muster/core';
-import { isRestorePending } from '@muster/core/recovery';
-import { autoPort, routeHostRefsOf, routeKey, strictestAccessRules } from '@muster/core/routes';
-import type { Route } from '@muster/core/routes';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { autoPort } from '@muster/core/model/route';
+import type { Route } from '@muster/core/model/route';
+import { isRolledOut, currentProjectRevision } from '@muster/core/projects/pending-writes';
+import { isRestorePending } from '@muster/core/recovery/restore';
+import { routeKey } from '@muster/core/routes/backends';
+import { routeHostRefsOf } from '@muster/core/routes/host-references';
+import { strictestAccessRules } from '@muster/core/routes/route-settings';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { withoutSurgePrefix } from '@muster/core/unit-file/surge-name';
 import type { CopyAddressFields } from '../model/copy-address.ts';
 
 /** Removes the routes whose host the unit does not own, and keeps those of copies that are down. */

@@ -1,15 +1,12 @@
-import {
-  blockingFailure,
-  getOrCreate,
-  groupBy,
-  isSurgeName,
-  rollingUpdateOf,
-  surgeNameOf,
-  surgeSourceHash,
-  templateOrName,
-  withoutSurgePrefix,
-} from '@muster/core';
-import type { Assignment, ClusterSnapshot, Unit } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Unit } from '@muster/core/model/unit';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { blockingFailure, rollingUpdateOf } from '@muster/core/status/failed-change';
+import { surgeSourceHash } from '@muster/core/unit-facts/surge-file';
+import { isSurgeName, surgeNameOf, withoutSurgePrefix } from '@muster/core/unit-file/surge-name';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import {
   blueGreenStageIn,
   isOnStandby,

@@ -1,4 +1,4 @@
-import { compileGlob } from '@muster/core';
+import { compileGlob } from '@muster/core/text/glob';
 import * as fc from 'fast-check';
 import { GlobIndex } from './glob-index.ts';
 

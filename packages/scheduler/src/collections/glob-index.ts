@@ -1,4 +1,4 @@
-import type { Glob } from '@muster/core';
+import type { Glob } from '@muster/core/text/glob';
 import { addCount } from './counts.ts';
 import { SetsByKey } from './sets-by-key.ts';
 

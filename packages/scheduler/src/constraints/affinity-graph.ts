@@ -1,11 +1,9 @@
-import {
-  compileGlob,
-  getOrCreate,
-  parseUnitName,
-  parseMachineOf,
-  stronglyConnectedComponents,
-} from '@muster/core';
-import type { Glob } from '@muster/core';
+import { parseMachineOf } from '@muster/core/options/machine-of';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { stronglyConnectedComponents } from '@muster/core/runtime/strongly-connected';
+import { compileGlob } from '@muster/core/text/glob';
+import type { Glob } from '@muster/core/text/glob';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { GlobIndex } from '../collections/glob-index.ts';
 import { SetsByKey } from '../collections/sets-by-key.ts';

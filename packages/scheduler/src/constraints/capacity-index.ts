@@ -1,4 +1,4 @@
-import { getOrCreate } from '@muster/core';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { lacksResources } from '../hosts/host-resources.ts';

@@ -1,5 +1,5 @@
-import { getOrCreate } from '@muster/core';
-import type { Glob } from '@muster/core';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import type { Glob } from '@muster/core/text/glob';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { GlobIndex, literalPrefixOf } from '../collections/glob-index.ts';

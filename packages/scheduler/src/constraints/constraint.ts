@@ -1,4 +1,6 @@
-import type { ClusterSnapshot, PlacementRefusal, Requirements } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { PlacementRefusal } from '@muster/core/interfaces/explainer';
+import type { Requirements } from '@muster/core/options/requirements';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { MachineOfGraph } from './affinity-graph.ts';

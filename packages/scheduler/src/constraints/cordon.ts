@@ -1,5 +1,6 @@
-import { dataMoveHelperPrefix, dataOperationHelperPrefix } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { dataOperationHelperPrefix } from '@muster/core/model/data-operation';
+import { dataMoveHelperPrefix } from '@muster/core/model/pin';
 import type { Constraint } from './constraint.ts';
 
 /**

@@ -1,4 +1,4 @@
-import type { Machine } from '@muster/core';
+import type { Machine } from '@muster/core/model/machine';
 import { createExplainer } from '../explain/explainer.ts';
 import { MovingCluster } from '../testing/moving-cluster.ts';
 import { PlannedCluster } from '../testing/planned-cluster.ts';

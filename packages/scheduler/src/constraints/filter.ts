@@ -1,4 +1,4 @@
-import type { PlacementRefusal } from '@muster/core';
+import type { PlacementRefusal } from '@muster/core/interfaces/explainer';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { autoPortConstraint } from './ports.ts';

@@ -1,5 +1,6 @@
-import type { PlacementRefusal } from '@muster/core';
-import { compileGlob, holderAssignmentsOf } from '@muster/core';
+import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
+import type { PlacementRefusal } from '@muster/core/interfaces/explainer';
+import { compileGlob } from '@muster/core/text/glob';
 import { isOlder } from '../hosts/unit-spec.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Constraint, ConstraintContext } from './constraint.ts';

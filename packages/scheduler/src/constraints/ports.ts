@@ -1,5 +1,6 @@
-import { isDown } from '@muster/core';
-import type { PortClaim } from '@muster/core';
+import { autoPortRange } from '@muster/core/model/route';
+import type { PortClaim } from '@muster/core/options/ports';
+import { isDown } from '@muster/core/status/activity';
 import { isOlder } from '../hosts/unit-spec.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
@@ -7,7 +8,6 @@ import type { Constraint, ConstraintContext } from './constraint.ts';
 import { readResourceConsumer } from '../hosts/previous-content.ts';
 import { reportedState } from '../hosts/unit-status.ts';
 import { describePortConflict, findPortConflict, hasPort } from '../hosts/host-resources.ts';
-import { autoPortRange } from '@muster/core/routes';
 
 /**
  * Returns an eviction reason if another unit on the host uses the same port. The unit that is up

@@ -1,4 +1,4 @@
-import { previousRelease } from '@muster/core';
+import { previousRelease } from '@muster/core/model/releases';
 import { createExplainer } from '../explain/explainer.ts';
 import { MovingCluster } from '../testing/moving-cluster.ts';
 import { PlannedCluster } from '../testing/planned-cluster.ts';

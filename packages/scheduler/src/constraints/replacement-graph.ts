@@ -1,5 +1,7 @@
-import { getOrCreate, parseUnitName, stronglyConnectedComponents } from '@muster/core';
-import type { Glob } from '@muster/core';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { stronglyConnectedComponents } from '@muster/core/runtime/strongly-connected';
+import type { Glob } from '@muster/core/text/glob';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { SetsByKey } from '../collections/sets-by-key.ts';
 

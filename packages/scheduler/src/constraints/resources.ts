@@ -1,4 +1,4 @@
-import type { PlacementRefusal } from '@muster/core';
+import type { PlacementRefusal } from '@muster/core/interfaces/explainer';
 import {
   describePortConflict,
   findPortConflict,

@@ -1,6 +1,8 @@
-import { movesUnderWay, previousDataOwners } from '@muster/core';
-import type { ClusterSnapshot, PlacementRefusal } from '@muster/core';
-import { newerPinNotes, noteAgainstPin } from '@muster/core/recovery';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { PlacementRefusal } from '@muster/core/interfaces/explainer';
+import { movesUnderWay } from '@muster/core/model/move';
+import { previousDataOwners } from '@muster/core/projects/renamed-units';
+import { newerPinNotes, noteAgainstPin } from '@muster/core/status/noted-records';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { refusalBlaming } from './constraint.ts';
 import type { Constraint } from './constraint.ts';

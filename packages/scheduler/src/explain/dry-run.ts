@@ -1,4 +1,4 @@
-import type { PlacementChange } from '@muster/core';
+import type { PlacementChange } from '@muster/core/interfaces/leadership';
 import { forgottenMachines } from '../liveness/brake.ts';
 import type { Plan, PlanOptions, UnplacedUnit } from '../placement/plan.ts';
 import type { Model } from '../model/model.ts';

@@ -1,5 +1,7 @@
-import { processActivityOf, isDown, movesUnderWay } from '@muster/core';
-import type { PlacementExplainer, RequestedMove, UnitDrainOutcome } from '@muster/core';
+import type { PlacementExplainer, UnitDrainOutcome } from '@muster/core/interfaces/explainer';
+import { movesUnderWay } from '@muster/core/model/move';
+import type { RequestedMove } from '@muster/core/model/move';
+import { processActivityOf, isDown } from '@muster/core/status/activity';
 import type { Host } from '../hosts/host.ts';
 import {
   hasJobExited,

@@ -1,5 +1,5 @@
-import { getOrCreate } from '@muster/core';
-import type { PlacementExplainer } from '@muster/core';
+import type { PlacementExplainer } from '@muster/core/interfaces/explainer';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { hasFailedOn, hasReachedDesiredState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { decideMove, updatedAffinityGroupOf } from '../moves/decide-move.ts';

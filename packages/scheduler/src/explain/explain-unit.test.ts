@@ -1,4 +1,4 @@
-import type { UnitExplanation } from '@muster/core';
+import type { UnitExplanation } from '@muster/core/interfaces/explainer';
 import { createExplainer } from './explainer.ts';
 import { PlannedCluster as Cluster } from '../testing/planned-cluster.ts';
 

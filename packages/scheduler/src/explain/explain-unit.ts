@@ -1,29 +1,21 @@
-import {
-  currentFactsOf,
-  unitsTiedTo,
-  rollingUpdateOf,
-  healthCheckNote,
-  formatTimeSpan,
-  describeHaltedChange,
-  isDown,
-  isHolder,
-  isTriggerUnit,
-  parseUnitName,
-  previousDataOwners,
-  rescheduleDelayMs,
-  cannotExecuteProgram,
-  isFailoverHistory,
-  latestDataOperationOf,
-  shortList,
-} from '@muster/core';
-import type {
-  Assignment,
-  UnitExplanation,
-  PlacementVerdict,
-  PendingUnit,
-  PlacementChange,
-  Unit,
-} from '@muster/core';
+import { currentFactsOf, unitsTiedTo } from '@muster/core/data/directories';
+import { latestDataOperationOf } from '@muster/core/data/undo-rules';
+import type { UnitExplanation, PlacementVerdict, PendingUnit } from '@muster/core/interfaces/explainer';
+import type { PlacementChange } from '@muster/core/interfaces/leadership';
+import { isHolder, isFailoverHistory } from '@muster/core/model/assignment';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Unit } from '@muster/core/model/unit';
+import { isTriggerUnit } from '@muster/core/options/companions';
+import { rescheduleDelayMs } from '@muster/core/options/reschedule';
+import { previousDataOwners } from '@muster/core/projects/renamed-units';
+import { isDown } from '@muster/core/status/activity';
+import { rollingUpdateOf } from '@muster/core/status/failed-change';
+import { healthCheckNote } from '@muster/core/status/failure-phrases';
+import { cannotExecuteProgram } from '@muster/core/status/missing-program';
+import { describeHaltedChange } from '@muster/core/status/rolling-update-problems';
+import { shortList } from '@muster/core/text/first-few';
+import { formatTimeSpan } from '@muster/core/text/time-span';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import type { DryRun } from './dry-run.ts';

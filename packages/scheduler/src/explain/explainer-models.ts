@@ -1,5 +1,5 @@
-import { getOrCreate } from '@muster/core';
-import type { ChangedRecords, ChangeTracker, ClusterSnapshot } from '@muster/core';
+import type { ChangedRecords, ChangeTracker, ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { Model } from '../model/model.ts';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import { allRecordsAsChanged, IncrementalModel } from '../planner/incremental-model.ts';

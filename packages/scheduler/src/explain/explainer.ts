@@ -1,12 +1,9 @@
-import { getOrCreate, isHolder, summarizeRefusals } from '@muster/core';
-import type {
-  ChangeTracker,
-  ClusterSnapshot,
-  PlacementExplainer,
-  PendingUnit,
-  Unit,
-  UnitExplanation,
-} from '@muster/core';
+import type { ChangeTracker, ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { PlacementExplainer, PendingUnit, UnitExplanation } from '@muster/core/interfaces/explainer';
+import { isHolder } from '@muster/core/model/assignment';
+import type { Unit } from '@muster/core/model/unit';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { summarizeRefusals } from '@muster/core/text/group-reasons';
 import { isWanted } from '../hosts/unit-status.ts';
 import { assignmentVerdicts, explainUnit, pendingReason } from './explain-unit.ts';
 import { dryRun, maxMachinesToExplain } from './dry-run.ts';

@@ -1,4 +1,4 @@
-import type { PlacementExplainer } from '@muster/core';
+import type { PlacementExplainer } from '@muster/core/interfaces/explainer';
 import { createExplainer } from './explainer.ts';
 import { dryRun } from './dry-run.ts';
 import { buildModel } from '../planner/incremental-model.ts';

@@ -1,6 +1,9 @@
-import { blueGreenObstacle, tryParseUnitFile, withoutSurgePrefix } from '@muster/core';
-import type { Unit, UnitWrite } from '@muster/core';
-import { readConfinedMark } from '@muster/core/confinement';
+import { readConfinedMark } from '@muster/core/confinement/mark';
+import type { UnitWrite } from '@muster/core/interfaces/unit-registry';
+import type { Unit } from '@muster/core/model/unit';
+import { blueGreenObstacle } from '@muster/core/options/strategy';
+import { tryParseUnitFile } from '@muster/core/unit-file/parser';
+import { withoutSurgePrefix } from '@muster/core/unit-file/surge-name';
 import { holderOf } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { surgeCopyWrite } from '../surge/plan-surge-copies.ts';

@@ -1,5 +1,6 @@
-import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
-import type { PlacementPreview, Unit } from '@muster/core';
+import type { PlacementPreview } from '@muster/core/interfaces/explainer';
+import type { Unit } from '@muster/core/model/unit';
+import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import { createExplainer } from './explainer.ts';
 import { PlannedCluster as Cluster } from '../testing/planned-cluster.ts';
 

@@ -1,15 +1,10 @@
-import { holderAssignmentsOf, isHolder, templateOf } from '@muster/core';
-import type {
-  Assignment,
-  ClusterSnapshot,
-  PlacementExplainer,
-  UnitExplanation,
-  PlacementVerdict,
-  PlacementChange,
-  PlacementPreview,
-  LoneInstanceRestart,
-  PlacementSideEffect,
-} from '@muster/core';
+import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { PlacementExplainer, UnitExplanation, PlacementVerdict, PlacementPreview, LoneInstanceRestart, PlacementSideEffect } from '@muster/core/interfaces/explainer';
+import type { PlacementChange } from '@muster/core/interfaces/leadership';
+import { isHolder } from '@muster/core/model/assignment';
+import type { Assignment } from '@muster/core/model/assignment';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import { explainUnit } from './explain-unit.ts';
 import { dryRun } from './dry-run.ts';
 import type { DryRun } from './dry-run.ts';

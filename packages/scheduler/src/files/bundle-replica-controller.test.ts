@@ -1,6 +1,6 @@
-import type { Machine } from '@muster/core';
-import type { BundleReplicas } from '@muster/core/files';
-import { VirtualClock } from '@muster/core/testing';
+import type { BundleReplicas } from '@muster/core/model/bundle';
+import type { Machine } from '@muster/core/model/machine';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { PlannedCluster } from '../testing/planned-cluster.ts';
 import { BundleReplicaController } from './bundle-replica-controller.ts';
 import type { ReplicaOptions } from './bundle-replica-controller.ts';

@@ -1,4 +1,4 @@
-import type { Bundle } from '@muster/core/files';
+import type { Bundle } from '@muster/core/model/bundle';
 import { UnusedBundleTracker } from './unused-bundles.ts';
 
 const hour = 3_600_000;

@@ -1,6 +1,7 @@
-import type { ClusterSnapshot, Revision } from '@muster/core';
-import { bundlesNamedIn } from '@muster/core/files';
-import type { Digest } from '@muster/core/files';
+import { bundlesNamedIn } from '@muster/core/files/bundle-lines';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Digest } from '@muster/core/model/bundle';
+import type { Revision } from '@muster/core/model/unit';
 
 const unusedMs = 3_600_000;
 /** How long an unreferenced bundle is kept at most while its upload may still be in progress. */

@@ -1,23 +1,13 @@
-import {
-  allocatableOf,
-  resourceNeedOnMachine,
-  capacityOf,
-  describePort,
-  formatBytes,
-  parseCpuNumbers,
-  portsConflict,
-  resourceKinds,
-} from '@muster/core';
-import type {
-  ResourceAmounts,
-  Capacity,
-  ResourceNeed,
-  PortClaim,
-  PlacementRefusal,
-  Requirements,
-  ResourceKind,
-  UnitResources,
-} from '@muster/core';
+import type { PlacementRefusal } from '@muster/core/interfaces/explainer';
+import type { Capacity } from '@muster/core/model/machine';
+import { allocatableOf, resourceNeedOnMachine, capacityOf } from '@muster/core/options/capacity';
+import type { ResourceAmounts } from '@muster/core/options/capacity';
+import { describePort, portsConflict } from '@muster/core/options/ports';
+import type { PortClaim } from '@muster/core/options/ports';
+import type { Requirements } from '@muster/core/options/requirements';
+import { resourceKinds } from '@muster/core/options/resources';
+import type { ResourceNeed, ResourceKind, UnitResources } from '@muster/core/options/resources';
+import { formatBytes, parseCpuNumbers } from '@muster/core/text/quantities';
 import { SetsByKey } from '../collections/sets-by-key.ts';
 
 /** The part of a unit that resource accounting needs. */

@@ -1,4 +1,5 @@
-import type { Machine, OperatorMetadata, Maintenance, Metadata } from '@muster/core';
+import type { Machine, OperatorMetadata, Metadata } from '@muster/core/model/machine';
+import type { Maintenance } from '@muster/core/model/maintenance';
 import { allocate, createHostResources, deallocate } from './host-resources.ts';
 import type { HostResources } from './host-resources.ts';
 import type { UnitSpec } from './unit-spec.ts';

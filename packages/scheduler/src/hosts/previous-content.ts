@@ -1,5 +1,6 @@
-import type { ClusterSnapshot } from '@muster/core';
-import { tryParseUnitFile, parseRequirements } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { parseRequirements } from '@muster/core/options/requirements';
+import { tryParseUnitFile } from '@muster/core/unit-file/parser';
 import { allocate, deallocate } from './host-resources.ts';
 import type { HostResources, ResourceConsumer } from './host-resources.ts';
 

@@ -1,4 +1,7 @@
-import type { Glob, RequestedCredential, ReachablePort, Requirements } from '@muster/core';
+import type { ReachablePort } from '@muster/core/model/address';
+import type { Requirements } from '@muster/core/options/requirements';
+import type { Glob } from '@muster/core/text/glob';
+import type { RequestedCredential } from '@muster/core/unit-file/named-credentials';
 
 /** A unit with its parsed file, reduced to what the scheduler needs. */
 export interface UnitSpec {

@@ -1,25 +1,15 @@
-import {
-  processActivityOf,
-  conditionOf,
-  isActive,
-  isDown,
-  isHolder,
-  isServing,
-  isFailureCondition,
-  outcomeOf,
-  parseUnitName,
-  waitsForTurn,
-} from '@muster/core';
-import type {
-  Assignment,
-  HealthCheckState,
-  ClusterSnapshot,
-  Condition,
-  CopyChangeOutcome,
-  Unit,
-  UnitState,
-} from '@muster/core';
-import { receivesProxyRequests, hasBecomeUnhealthy } from '@muster/core/routes';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { isHolder } from '@muster/core/model/assignment';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { HealthCheckState } from '@muster/core/model/check-state';
+import { waitsForTurn } from '@muster/core/model/rolling-update';
+import type { Unit } from '@muster/core/model/unit';
+import type { UnitState } from '@muster/core/model/unit-state';
+import { receivesProxyRequests } from '@muster/core/routes/backends';
+import { processActivityOf, isActive, isDown } from '@muster/core/status/activity';
+import { conditionOf, isServing, isFailureCondition, outcomeOf, hasBecomeUnhealthy } from '@muster/core/status/condition';
+import type { Condition, CopyChangeOutcome } from '@muster/core/status/condition';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import type { UnitSpec } from './unit-spec.ts';
 import type { Host } from './host.ts';
 

@@ -1,6 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { ClusterSnapshot, Machine, Reachability, ReachedMachine } from '@muster/core';
-import { isRestorePending } from '@muster/core/recovery';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Machine } from '@muster/core/model/machine';
+import type { Reachability, ReachedMachine } from '@muster/core/model/reachability';
+import { isRestorePending } from '@muster/core/recovery/restore';
 import { isProbedCanary } from '../reboots/canary-api.ts';
 import type { TermContext } from './scheduler-options.ts';
 

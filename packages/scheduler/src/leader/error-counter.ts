@@ -1,6 +1,6 @@
-import { withTimeout } from '@muster/core';
-import { noTraffic, sumTraffic } from '@muster/core/routes';
-import type { CopyTraffic, ErrorComparison, TrafficCounts } from '@muster/core/routes';
+import { noTraffic, sumTraffic } from '@muster/core/model/traffic';
+import type { CopyTraffic, ErrorComparison, TrafficCounts } from '@muster/core/model/traffic';
+import { withTimeout } from '@muster/core/runtime/timeout';
 import { copyKey } from '../hosts/copy-key.ts';
 import type { CopyKey } from '../hosts/copy-key.ts';
 import type { Model } from '../model/model.ts';

@@ -1,5 +1,7 @@
-import type { ClusterSnapshot, Leadership, Revision } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Leadership } from '@muster/core/interfaces/leadership';
+import type { Revision } from '@muster/core/model/unit';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { GarbageCollector, unusedUnitFiles } from './garbage-collection.ts';
 
 /** A cluster with these files (hash → revision). @param used - hashes that units refer to */

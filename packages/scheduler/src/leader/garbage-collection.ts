@@ -1,7 +1,9 @@
-import { compactionRemedy } from '@muster/core';
-import type { ClockAndLog, ClusterSnapshot, Revision } from '@muster/core';
-import { usedUnitFiles } from '@muster/core/files';
-import { isRestorePending } from '@muster/core/recovery';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Revision } from '@muster/core/model/unit';
+import { usedUnitFiles } from '@muster/core/projects/used-unit-files';
+import { isRestorePending } from '@muster/core/recovery/restore';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { compactionRemedy } from '@muster/core/status/problems';
 import { UnusedBundleTracker } from '../files/unused-bundles.ts';
 import type { TermContext } from './scheduler-options.ts';
 

@@ -1,5 +1,5 @@
-import type { Leadership, PlacementChange } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import type { Leadership, PlacementChange } from '@muster/core/interfaces/leadership';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import type { LivenessReport } from '../liveness/failure-detector.ts';
 import { buildModel } from '../planner/incremental-model.ts';
 import { PlannedCluster } from '../testing/planned-cluster.ts';

@@ -1,5 +1,7 @@
-import { snapshotOrNull } from '@muster/core';
-import type { Clock, ClusterView, CommitResult, Leadership, PlacementChange } from '@muster/core';
+import { snapshotOrNull } from '@muster/core/interfaces/cluster-view';
+import type { ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { CommitResult, Leadership, PlacementChange } from '@muster/core/interfaces/leadership';
+import type { Clock } from '@muster/core/runtime/clock';
 import type { LivenessReport } from '../liveness/failure-detector.ts';
 import { maxPlanChanges } from '../placement/plan.ts';
 import type { Plan } from '../placement/plan.ts';

@@ -1,4 +1,5 @@
-import type { Log, PlacementChange } from '@muster/core';
+import type { PlacementChange } from '@muster/core/interfaces/leadership';
+import type { Log } from '@muster/core/runtime/log';
 import { SetsByKey } from '../collections/sets-by-key.ts';
 
 const unitsPerLine = 100;

@@ -1,5 +1,6 @@
-import { osUpdatesRequester } from '@muster/core';
-import type { CommitResult, PackageUpdates } from '@muster/core';
+import type { CommitResult } from '@muster/core/interfaces/leadership';
+import { osUpdatesRequester } from '@muster/core/model/package-updates';
+import type { PackageUpdates } from '@muster/core/model/package-updates';
 import type { Model } from '../model/model.ts';
 import { nextPackageStep } from '../os-packages/next-step.ts';
 import type { PackageStep } from '../os-packages/next-step.ts';

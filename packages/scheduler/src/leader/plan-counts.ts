@@ -1,4 +1,4 @@
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { allMoves } from '../model/stored-moves.ts';
 
 /** Figures about the cluster from the leader's latest plan, for metrics. */

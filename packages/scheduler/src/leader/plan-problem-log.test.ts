@@ -1,4 +1,5 @@
-import type { Log, PlacementRefusal } from '@muster/core';
+import type { PlacementRefusal } from '@muster/core/interfaces/explainer';
+import type { Log } from '@muster/core/runtime/log';
 import type { UnplacedUnit } from '../placement/plan.ts';
 import { PlanProblemLog } from './plan-problem-log.ts';
 

@@ -1,4 +1,4 @@
-import type { Log } from '@muster/core';
+import type { Log } from '@muster/core/runtime/log';
 import type { Plan, UnplacedUnit } from '../placement/plan.ts';
 
 /** An unplaced unit, a unit without attempts left, or a `Replaces=` cycle. */

@@ -1,6 +1,7 @@
-import { StoreUnavailableError } from '@muster/core';
-import type { ClusterSnapshot, PlacementChange } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { PlacementChange } from '@muster/core/interfaces/leadership';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { ReadYourWrites } from './read-your-writes.ts';
 import { PlannedCluster } from '../testing/planned-cluster.ts';
 

@@ -1,5 +1,8 @@
-import { abortable } from '@muster/core';
-import type { Clock, ClusterView, PlacementChange, Revision } from '@muster/core';
+import type { ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { PlacementChange } from '@muster/core/interfaces/leadership';
+import type { Revision } from '@muster/core/model/unit';
+import type { Clock } from '@muster/core/runtime/clock';
+import { abortable } from '@muster/core/runtime/signals';
 import type { TermContext } from './scheduler-options.ts';
 
 /** The timeout for the leader's snapshot to show one of its own writes. */

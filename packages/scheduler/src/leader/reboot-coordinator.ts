@@ -1,5 +1,9 @@
-import { osUpdatesRequester, rebootWindowState } from '@muster/core';
-import type { ClusterSnapshot, EtcdMember, MaintenanceTask, RebootTaskWrite } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { RebootTaskWrite } from '@muster/core/interfaces/leadership';
+import type { MaintenanceTask } from '@muster/core/model/maintenance';
+import { osUpdatesRequester } from '@muster/core/model/package-updates';
+import type { EtcdMember } from '@muster/core/model/update';
+import { rebootWindowState } from '@muster/core/updates/window';
 import type { Model } from '../model/model.ts';
 import type { Reboot, RebootDecision } from '../reboots/context.ts';
 import { decideReboots } from '../reboots/decide-reboots.ts';

@@ -1,5 +1,5 @@
-import { previewRestoreAcceptance } from '@muster/core/recovery';
-import type { Restore } from '@muster/core/recovery';
+import { previewRestoreAcceptance } from '@muster/core/acceptance/preview';
+import type { Restore } from '@muster/core/recovery/restore';
 import { routesInAddresses } from '../addresses/address-routes.ts';
 import { planAddressChange } from '../addresses/listed-copies.ts';
 import { StandbyMarker } from '../addresses/standby-copies.ts';

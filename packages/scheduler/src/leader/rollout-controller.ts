@@ -1,5 +1,7 @@
-import { clearUnitFactsCache, isRolledOut } from '@muster/core';
-import type { ClusterSnapshot, RolloutWrite } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { RolloutWrite } from '@muster/core/interfaces/leadership';
+import { isRolledOut } from '@muster/core/projects/pending-writes';
+import { clearUnitFactsCache } from '@muster/core/unit-facts/unit-facts';
 import { nextRolloutStep } from '../rollouts/next-step.ts';
 import { waitUntilVisible } from './read-your-writes.ts';
 import type { UpSinceTimes } from '../placement/up-timer.ts';

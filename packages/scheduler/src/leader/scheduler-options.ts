@@ -1,16 +1,10 @@
-import type {
-  LeaderCampaign,
-  ClockAndLog,
-  ClusterSnapshot,
-  ClusterView,
-  CommitResult,
-  EtcdMemberProber,
-  Leadership,
-  LeaseAgeReader,
-  ReconcilePassMetrics,
-  StoreConnectivity,
-} from '@muster/core';
-import type { CopyTraffic } from '@muster/core/routes';
+import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { EtcdMemberProber } from '@muster/core/interfaces/etcd-members';
+import type { LeaderCampaign, CommitResult, Leadership, StoreConnectivity } from '@muster/core/interfaces/leadership';
+import type { LeaseAgeReader } from '@muster/core/interfaces/machine-leases';
+import type { CopyTraffic } from '@muster/core/model/traffic';
+import type { ReconcilePassMetrics } from '@muster/core/runtime/call-observer';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import type { ReplicaOptions } from '../files/bundle-replica-controller.ts';
 import type { SchedulerGauges } from './plan-counts.ts';
 

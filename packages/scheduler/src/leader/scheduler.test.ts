@@ -1,6 +1,8 @@
-import { StoreFullError, StoreUnavailableError } from '@muster/core';
-import type { ClusterView, CommitResult, Leadership, Log, PlacementChange } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import type { ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { CommitResult, Leadership, PlacementChange } from '@muster/core/interfaces/leadership';
+import { StoreFullError, StoreUnavailableError } from '@muster/core/runtime/errors';
+import type { Log } from '@muster/core/runtime/log';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { Scheduler } from './scheduler.ts';
 import { ChangeFinder } from '../testing/change-finder.ts';
 import { PlannedCluster } from '../testing/planned-cluster.ts';

@@ -1,5 +1,7 @@
-import { linkSignals } from '@muster/core';
-import type { ClusterView, Leadership, Revision } from '@muster/core';
+import type { ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { Leadership } from '@muster/core/interfaces/leadership';
+import type { Revision } from '@muster/core/model/unit';
+import { linkSignals } from '@muster/core/runtime/signals';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import { extendLeaseIfLarge } from './launch-pacer.ts';
 import { ownWriteVisibleTimeoutMs } from './read-your-writes.ts';

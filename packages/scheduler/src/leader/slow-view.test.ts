@@ -1,6 +1,7 @@
-import { StoreUnavailableError } from '@muster/core';
-import type { ClusterSnapshot, ClusterView, Leadership } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { Leadership } from '@muster/core/interfaces/leadership';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { buildModel } from '../planner/incremental-model.ts';
 import { Scene } from '../testing/reboot-scene.ts';
 import { RebootCoordinator } from './reboot-coordinator.ts';

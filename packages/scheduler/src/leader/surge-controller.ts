@@ -1,4 +1,4 @@
-import type { UnitWrite } from '@muster/core';
+import type { UnitWrite } from '@muster/core/interfaces/unit-registry';
 import type { Model } from '../model/model.ts';
 import type { FailedMachineTimes } from '../placement/plan.ts';
 import { CopyUptimeTimer, earliestDeadline } from '../placement/up-timer.ts';

@@ -1,6 +1,8 @@
-import { maxParallelMoves, ReconcileLoop } from '@muster/core';
-import type { UnitAddressesWrite, PlacementChange, Revision } from '@muster/core';
-import { isRestorePending } from '@muster/core/recovery';
+import type { UnitAddressesWrite, PlacementChange } from '@muster/core/interfaces/leadership';
+import { maxParallelMoves } from '@muster/core/model/move';
+import type { Revision } from '@muster/core/model/unit';
+import { isRestorePending } from '@muster/core/recovery/restore';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import { BundleReplicaController } from '../files/bundle-replica-controller.ts';
 import { RouteHostController } from '../routes/route-host-controller.ts';
 import { TimerController } from '../timers/timer-controller.ts';

@@ -1,4 +1,4 @@
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
 
 /** A resettable timer that starts a pass when a deadline is reached. */
 export class WakeTimer {

@@ -1,4 +1,4 @@
-import type { PlacementChange } from '@muster/core';
+import type { PlacementChange } from '@muster/core/interfaces/leadership';
 import * as fc from 'fast-check';
 import { orderChangesForCommit } from './write-order.ts';
 

@@ -1,4 +1,4 @@
-import type { PlacementChange } from '@muster/core';
+import type { PlacementChange } from '@muster/core/interfaces/leadership';
 
 /** Up to this many changes usually fit into one transaction, so their order does not matter. */
 const fewChanges = 30;

@@ -1,12 +1,10 @@
-import { rollingUpdateOf, StoreFullError } from '@muster/core';
-import type {
-  UnitAddressesWrite,
-  ChangeWrite,
-  ClusterSnapshot,
-  MachineLoss,
-  PlacementChange,
-  Revision,
-} from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { UnitAddressesWrite, PlacementChange } from '@muster/core/interfaces/leadership';
+import type { MachineLoss } from '@muster/core/model/machine';
+import type { ChangeWrite } from '@muster/core/model/rolling-update';
+import type { Revision } from '@muster/core/model/unit';
+import { StoreFullError } from '@muster/core/runtime/errors';
+import { rollingUpdateOf } from '@muster/core/status/failed-change';
 import type { Plan } from '../placement/plan.ts';
 import { waitForRevision, waitUntilVisible } from './read-your-writes.ts';
 import type { MoveRecordWrites } from '../moves/mover.ts';

@@ -1,4 +1,4 @@
-import type { MachineLoss } from '@muster/core';
+import type { MachineLoss } from '@muster/core/model/machine';
 import {
   decideBrake,
   delayBrakeRelease,

@@ -1,5 +1,8 @@
-import { isHolder } from '@muster/core';
-import type { Brake, ClusterSnapshot, LeaseAge, MachineLoss } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { LeaseAge } from '@muster/core/interfaces/machine-leases';
+import { isHolder } from '@muster/core/model/assignment';
+import type { Brake } from '@muster/core/model/cluster';
+import type { MachineLoss } from '@muster/core/model/machine';
 import { isLoadedOrLaunched } from '../hosts/unit-status.ts';
 import type { FailedMachineTimes } from '../placement/plan.ts';
 import type { Model } from '../model/model.ts';

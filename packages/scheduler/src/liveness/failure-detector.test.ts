@@ -1,5 +1,5 @@
-import { StoreUnavailableError } from '@muster/core';
-import type { LeaseAge } from '@muster/core';
+import type { LeaseAge } from '@muster/core/interfaces/machine-leases';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import { VirtualClock } from '../../../core/src/testing/virtual-clock.ts';
 import { FailureDetector } from './failure-detector.ts';
 import { allRecordsAsChanged, buildModel } from '../planner/incremental-model.ts';

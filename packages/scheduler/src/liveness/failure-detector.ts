@@ -1,4 +1,5 @@
-import type { ChangedRecords, StoreConnectivity } from '@muster/core';
+import type { ChangedRecords } from '@muster/core/interfaces/cluster-view';
+import type { StoreConnectivity } from '@muster/core/interfaces/leadership';
 import { updateFailedMachineTimes } from './absence.ts';
 import type { FailedMachineTimes } from '../placement/plan.ts';
 import { decideBrake, delayBrakeRelease, needsLeaseCheck, readBrakeInput } from './brake.ts';

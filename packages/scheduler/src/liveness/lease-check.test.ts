@@ -1,5 +1,5 @@
-import type { LeaseAge } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import type { LeaseAge } from '@muster/core/interfaces/machine-leases';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import * as fc from 'fast-check';
 import { decideBrake, isLeaseOverdue } from './brake.ts';
 import { OverdueLeaseFinder } from './lease-check.ts';

@@ -1,4 +1,5 @@
-import type { ClockAndLog, LeaseAge, LeaseAgeReader } from '@muster/core';
+import type { LeaseAge, LeaseAgeReader } from '@muster/core/interfaces/machine-leases';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import { decideBrake, isLeaseOverdue } from './brake.ts';
 import type { BrakeInput } from './brake.ts';
 

@@ -1,6 +1,13 @@
-import { isDown, isServing, reachablePorts, unitFactsIn } from '@muster/core';
-import type { Address, Assignment, ClusterSnapshot, UnitState } from '@muster/core';
-import { autoPort, hasBecomeUnhealthy, routeKey } from '@muster/core/routes';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Address } from '@muster/core/model/address';
+import type { Assignment } from '@muster/core/model/assignment';
+import { autoPort } from '@muster/core/model/route';
+import type { UnitState } from '@muster/core/model/unit-state';
+import { reachablePorts } from '@muster/core/options/network-name';
+import { routeKey } from '@muster/core/routes/backends';
+import { isDown } from '@muster/core/status/activity';
+import { isServing, hasBecomeUnhealthy } from '@muster/core/status/condition';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { reportedState } from '../hosts/unit-status.ts';
 import type { Model } from './model.ts';
 import { assignedSpecOn } from './rolling-units.ts';

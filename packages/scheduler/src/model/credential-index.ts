@@ -1,5 +1,9 @@
-import { isHolder, credentialRestartRevision } from '@muster/core';
-import type { Assignment, ClusterSnapshot, RequestedCredential, Revision } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { isHolder } from '@muster/core/model/assignment';
+import type { Assignment } from '@muster/core/model/assignment';
+import { credentialRestartRevision } from '@muster/core/model/credential';
+import type { Revision } from '@muster/core/model/unit';
+import type { RequestedCredential } from '@muster/core/unit-file/named-credentials';
 import { SetsByKey } from '../collections/sets-by-key.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 

@@ -1,5 +1,8 @@
-import { compileGlob, metadataValue, templateOf, getOrCreate } from '@muster/core';
-import type { Glob } from '@muster/core';
+import { metadataValue } from '@muster/core/options/metadata-expression';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { compileGlob } from '@muster/core/text/glob';
+import type { Glob } from '@muster/core/text/glob';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import type { Host } from '../hosts/host.ts';
 import { GlobIndex, literalPrefixOf } from '../collections/glob-index.ts';
 import { addCount } from '../collections/counts.ts';

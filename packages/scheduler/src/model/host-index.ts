@@ -1,5 +1,6 @@
-import type { PlacementRefusal } from '@muster/core';
-import { getOrCreate, metadataValue } from '@muster/core';
+import type { PlacementRefusal } from '@muster/core/interfaces/explainer';
+import { metadataValue } from '@muster/core/options/metadata-expression';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { machineMismatch } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host, HostChangeListener } from '../hosts/host.ts';

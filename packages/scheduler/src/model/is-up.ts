@@ -1,11 +1,7 @@
-import {
-  isActive,
-  isDown,
-  isHolder,
-  processActivityOf,
-  restartCountersFor,
-  waitsForTurn,
-} from '@muster/core';
+import { isHolder } from '@muster/core/model/assignment';
+import { restartCountersFor } from '@muster/core/model/restart-counters';
+import { waitsForTurn } from '@muster/core/model/rolling-update';
+import { isActive, isDown, processActivityOf } from '@muster/core/status/activity';
 import {
   hasJobFinished,
   isFinishedOrSkipped,

@@ -1,13 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
-import { holderAssignmentsOf } from '@muster/core';
-import type { Assignment, ClusterSnapshot } from '@muster/core';
-import {
-  isKeptCopyReleased,
-  keptCopyDifference,
-  lastLaunchedKeptCopy,
-  revisionRequestedAt,
-} from '@muster/core/recovery';
-import type { KeptCopy } from '@muster/core/recovery';
+import { revisionRequestedAt } from '@muster/core/acceptance/pending-undos';
+import { lastLaunchedKeptCopy } from '@muster/core/acceptance/preview';
+import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { KeptCopy } from '@muster/core/recovery/kept';
+import { isKeptCopyReleased, keptCopyDifference } from '@muster/core/status/kept-copies';
 
 /**
  * Returns why plans leave a unit untouched: since a restore, a machine runs it differently from the

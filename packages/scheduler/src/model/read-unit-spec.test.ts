@@ -1,4 +1,5 @@
-import { parseRequirements, parseUnitFile } from '@muster/core';
+import { parseRequirements } from '@muster/core/options/requirements';
+import { parseUnitFile } from '@muster/core/unit-file/parser';
 import { buildModel } from '../planner/incremental-model.ts';
 import { PlannedCluster, textOf } from '../testing/planned-cluster.ts';
 

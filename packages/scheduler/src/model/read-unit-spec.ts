@@ -1,19 +1,15 @@
-import type { ClusterSnapshot, Unit } from '@muster/core';
-import {
-  compileGlob,
-  lastOption,
-  mayEndNormally,
-  mayRequestCredentials,
-  messageOf,
-  namedCredentials,
-  unitDnsNames,
-  parseRequirements,
-  parseUnitFile,
-  parseUnitName,
-  reachablePorts,
-  templateOf,
-} from '@muster/core';
-import { confinedBackupProjectOf, readConfinedMark } from '@muster/core/confinement';
+import { confinedBackupProjectOf } from '@muster/core/confinement/backup-mark';
+import { readConfinedMark } from '@muster/core/confinement/mark';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Unit } from '@muster/core/model/unit';
+import { unitDnsNames, reachablePorts } from '@muster/core/options/network-name';
+import { parseRequirements } from '@muster/core/options/requirements';
+import { mayEndNormally } from '@muster/core/options/service-type';
+import { messageOf } from '@muster/core/runtime/errors';
+import { compileGlob } from '@muster/core/text/glob';
+import { mayRequestCredentials, namedCredentials } from '@muster/core/unit-file/named-credentials';
+import { lastOption, parseUnitFile } from '@muster/core/unit-file/parser';
+import { parseUnitName, templateOf } from '@muster/core/unit-file/unit-name';
 import { machineRequirementsKey } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 

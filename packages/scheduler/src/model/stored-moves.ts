@@ -1,5 +1,6 @@
-import { movesUnderWay } from '@muster/core';
-import type { ClusterSnapshot, StartedMove } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { movesUnderWay } from '@muster/core/model/move';
+import type { StartedMove } from '@muster/core/model/move';
 
 /** Returns the moves in progress: first those of a rebalance, then all requested ones. */
 export function allMoves({ rebalance, moves }: ClusterSnapshot): StartedMove[] {

@@ -1,14 +1,13 @@
-import {
-  blockingFailure,
-  currentProjectRevision,
-  getOrCreate,
-  isDroppedByRevision,
-  isHolder,
-  parseUnitName,
-  rollingUpdateOf,
-  waitsForTurn,
-} from '@muster/core';
-import type { Assignment, ClusterSnapshot, RemovalPolicy, Unit } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { isHolder } from '@muster/core/model/assignment';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { RemovalPolicy } from '@muster/core/model/project';
+import { waitsForTurn } from '@muster/core/model/rolling-update';
+import type { Unit } from '@muster/core/model/unit';
+import { currentProjectRevision, isDroppedByRevision } from '@muster/core/projects/pending-writes';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { blockingFailure, rollingUpdateOf } from '@muster/core/status/failed-change';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import { holderOf } from '../hosts/unit-status.ts';
 import type { Model } from './model.ts';
 import { needsSurgeCopy } from './rolling-units.ts';

@@ -1,4 +1,4 @@
-import { pluralize } from '@muster/core';
+import { pluralize } from '@muster/core/text/quantities';
 import { addUnit, isSchedulable, removeUnit } from '../hosts/host.ts';
 import type { Host } from '../hosts/host.ts';
 import { describeLoad, loadOf } from '../hosts/load.ts';

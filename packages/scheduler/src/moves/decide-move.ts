@@ -1,13 +1,10 @@
-import {
-  awaitedInstallation,
-  processActivityOf,
-  isActive,
-  isHolder,
-  summarizeRefusals,
-  updateGroupOf,
-} from '@muster/core';
-import type { MoveOrder } from '@muster/core';
-import { describeDownload } from '@muster/core/files';
+import { isHolder } from '@muster/core/model/assignment';
+import type { MoveOrder } from '@muster/core/model/move';
+import { describeDownload } from '@muster/core/model/unit-state';
+import { processActivityOf, isActive } from '@muster/core/status/activity';
+import { summarizeRefusals } from '@muster/core/text/group-reasons';
+import { awaitedInstallation } from '@muster/core/updates/package-rollout';
+import { updateGroupOf } from '@muster/core/updates/reboot-facts';
 import { evictionReason } from '../constraints/filter.ts';
 import { describeMissingResource } from '../constraints/resources.ts';
 import { addUnit, isSchedulable, removeUnit } from '../hosts/host.ts';

@@ -1,5 +1,8 @@
-import { getOrCreate, holderAssignmentsOf, templateOf, maxUnavailableCount } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
+import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { maxUnavailableCount } from '@muster/core/options/availability';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import { hasClients, healthStatusOn, isLaunched, isRunning } from '../hosts/unit-status.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { isDownOn, isUp, isUpOn } from '../model/is-up.ts';

@@ -1,11 +1,7 @@
-import {
-  currentProjectRevision,
-  handoverWorkload,
-  previousDataOwners,
-  renamedUnitsOf,
-  templateOf,
-  templateOrName,
-} from '@muster/core';
+import { handoverWorkload } from '@muster/core/projects/handovers';
+import { currentProjectRevision } from '@muster/core/projects/pending-writes';
+import { previousDataOwners, renamedUnitsOf } from '@muster/core/projects/renamed-units';
+import { templateOf, templateOrName } from '@muster/core/unit-file/unit-name';
 import { isUp } from '../model/is-up.ts';
 import type { Model } from '../model/model.ts';
 import { removalOf, workloadOf } from '../model/workload.ts';

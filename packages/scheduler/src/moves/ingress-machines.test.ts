@@ -1,4 +1,5 @@
-import type { Machine, RebootTask } from '@muster/core';
+import type { Machine } from '@muster/core/model/machine';
+import type { RebootTask } from '@muster/core/model/maintenance';
 import { machineMismatch } from '../constraints/machine.ts';
 import { buildModel } from '../planner/incremental-model.ts';
 import { unitRebootBlocker } from '../reboots/staying-units.ts';

@@ -1,4 +1,6 @@
-import { holderAssignmentsOf, isDown, isServing } from '@muster/core';
+import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
+import { isDown } from '@muster/core/status/activity';
+import { isServing } from '@muster/core/status/condition';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { isRunning, reportedState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';

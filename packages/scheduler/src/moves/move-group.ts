@@ -1,5 +1,8 @@
-import { processActivityOf, isActive, isServing, parseUnitName, unitFactsIn } from '@muster/core';
-import type { MoveOrder, PlannedMove, RequestedMove } from '@muster/core';
+import type { MoveOrder, PlannedMove, RequestedMove } from '@muster/core/model/move';
+import { processActivityOf, isActive } from '@muster/core/status/activity';
+import { isServing } from '@muster/core/status/condition';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import {

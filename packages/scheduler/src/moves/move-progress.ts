@@ -1,12 +1,11 @@
-import {
-  rollingUpdateOf,
-  describeFailedOutcome,
-  isActive,
-  isHolder,
-  movesUnderWay,
-  parseMachineOf,
-} from '@muster/core';
-import type { Assignment, PlannedMove, RequestedMove, StartedMove } from '@muster/core';
+import { isHolder } from '@muster/core/model/assignment';
+import type { Assignment } from '@muster/core/model/assignment';
+import { movesUnderWay } from '@muster/core/model/move';
+import type { PlannedMove, RequestedMove, StartedMove } from '@muster/core/model/move';
+import { parseMachineOf } from '@muster/core/options/machine-of';
+import { isActive } from '@muster/core/status/activity';
+import { rollingUpdateOf } from '@muster/core/status/failed-change';
+import { describeFailedOutcome } from '@muster/core/status/failure-phrases';
 import { DisruptionBudget } from './disruption-budget.ts';
 import type { BudgetRefusal } from './disruption-budget.ts';
 import { isUpForMinReady } from '../placement/availability.ts';

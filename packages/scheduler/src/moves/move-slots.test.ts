@@ -1,4 +1,4 @@
-import { maxParallelMoves } from '@muster/core';
+import { maxParallelMoves } from '@muster/core/model/move';
 import { MovingCluster } from '../testing/moving-cluster.ts';
 import { PlannedCluster } from '../testing/planned-cluster.ts';
 

@@ -1,5 +1,6 @@
-import { defaultAvailability, maxParallelMoves } from '@muster/core';
-import type { RequestedMove } from '@muster/core';
+import { maxParallelMoves } from '@muster/core/model/move';
+import type { RequestedMove } from '@muster/core/model/move';
+import { defaultAvailability } from '@muster/core/options/availability';
 import { hasReachedDesiredState } from '../hosts/unit-status.ts';
 import { isAddressUnpublished } from '../model/copy-address.ts';
 import { assignedSpecOn } from '../model/rolling-units.ts';

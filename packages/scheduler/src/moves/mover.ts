@@ -1,5 +1,6 @@
-import { getOrCreate } from '@muster/core';
-import type { MaintenanceTask, Maintenance, RequestedMove, StartedMove } from '@muster/core';
+import type { MaintenanceTask, Maintenance } from '@muster/core/model/maintenance';
+import type { RequestedMove, StartedMove } from '@muster/core/model/move';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { Host } from '../hosts/host.ts';
 import type { Model } from '../model/model.ts';
 import type { MoveState, Plan } from '../placement/plan.ts';

@@ -1,4 +1,4 @@
-import type { PlannedMove } from '@muster/core';
+import type { PlannedMove } from '@muster/core/model/move';
 import * as fc from 'fast-check';
 import { findUnitConflict } from '../constraints/conflicts.ts';
 import { machineMismatch } from '../constraints/machine.ts';

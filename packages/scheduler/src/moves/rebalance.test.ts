@@ -1,4 +1,4 @@
-import type { PlannedMove } from '@muster/core';
+import type { PlannedMove } from '@muster/core/model/move';
 import { buildModel } from '../planner/incremental-model.ts';
 import { findRebalanceMoves, planRebalance } from './rebalance.ts';
 import { isAccepted, PlannedCluster } from '../testing/planned-cluster.ts';

@@ -1,5 +1,5 @@
-import { movesUnderWay } from '@muster/core';
-import type { RebalancePlan } from '@muster/core';
+import { movesUnderWay } from '@muster/core/model/move';
+import type { RebalancePlan } from '@muster/core/model/move';
 import {
   newRebalanceSimulation,
   findBetterHost,

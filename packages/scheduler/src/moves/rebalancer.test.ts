@@ -1,4 +1,4 @@
-import type { Rebalance } from '@muster/core';
+import type { Rebalance } from '@muster/core/model/move';
 import { buildModel } from '../planner/incremental-model.ts';
 import { planRebalance } from './rebalance.ts';
 import { PlannedCluster } from '../testing/planned-cluster.ts';

@@ -1,5 +1,5 @@
-import { maxParallelMoves } from '@muster/core';
-import type { PlannedMove, Rebalance, StartedMove } from '@muster/core';
+import { maxParallelMoves } from '@muster/core/model/move';
+import type { PlannedMove, Rebalance, StartedMove } from '@muster/core/model/move';
 import { newRebalanceSimulation, isMoveWorthwhile, simulateMove } from './better-host.ts';
 import type { RebalanceSimulation } from './better-host.ts';
 import type { Model } from '../model/model.ts';

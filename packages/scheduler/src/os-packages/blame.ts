@@ -1,5 +1,7 @@
-import { formatTimeSpan, isExcused, templateOrName } from '@muster/core';
-import type { Canary, PackageUpdates, SoakFault } from '@muster/core';
+import type { Canary, PackageUpdates, SoakFault } from '@muster/core/model/package-updates';
+import { formatTimeSpan } from '@muster/core/text/time-span';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
+import { isExcused } from '@muster/core/updates/package-rollout';
 import type { Model } from '../model/model.ts';
 import { copiesOnOldPackages, hashOnCanary, isNewUnitFile } from '../reboots/old-packages.ts';
 import { crashesOn, isAiling, unitFailures } from './soak.ts';

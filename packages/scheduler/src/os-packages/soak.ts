@@ -1,17 +1,14 @@
-import {
-  describeCrash,
-  isExcused,
-  isSurgeName,
-  lastHealthyVersion,
-  movesUnderWay,
-  maxParallelMoves,
-  osUpdatesRequester,
-  templateOrName,
-  unexercisedServices,
-} from '@muster/core';
-import type { Canary, PackageUpdates, RequestedMove } from '@muster/core';
-import { describeErrorCounts, errorCheckBounds, exceedsErrorLimit } from '@muster/core/routes';
-import type { ErrorComparison } from '@muster/core/routes';
+import { movesUnderWay, maxParallelMoves } from '@muster/core/model/move';
+import type { RequestedMove } from '@muster/core/model/move';
+import { osUpdatesRequester } from '@muster/core/model/package-updates';
+import type { Canary, PackageUpdates } from '@muster/core/model/package-updates';
+import type { ErrorComparison } from '@muster/core/model/traffic';
+import { describeErrorCounts, errorCheckBounds, exceedsErrorLimit } from '@muster/core/routes/error-limit';
+import { lastHealthyVersion } from '@muster/core/status/failed-change';
+import { describeCrash } from '@muster/core/status/failure-phrases';
+import { isSurgeName } from '@muster/core/unit-file/surge-name';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
+import { isExcused, unexercisedServices } from '@muster/core/updates/package-rollout';
 import {
   conditionOn,
   hasFailedOn,

@@ -1,21 +1,11 @@
-import {
-  isRolledBack,
-  machineRebootInfo,
-  osUpdatesRequester,
-  packageReportOf,
-  undoRefusal,
-  unfinishedUndos,
-  withUndo,
-} from '@muster/core';
-import type {
-  Canary,
-  ClusterSnapshot,
-  Machine,
-  MachineUndo,
-  PackageReport,
-  PackageUpdates,
-  RebootTask,
-} from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Machine } from '@muster/core/model/machine';
+import type { RebootTask } from '@muster/core/model/maintenance';
+import { osUpdatesRequester } from '@muster/core/model/package-updates';
+import type { Canary, MachineUndo, PackageReport, PackageUpdates } from '@muster/core/model/package-updates';
+import { packageReportOf } from '@muster/core/updates/package-rollout';
+import { isRolledBack, undoRefusal, unfinishedUndos, withUndo } from '@muster/core/updates/package-undo';
+import { machineRebootInfo } from '@muster/core/updates/reboot-facts';
 import { packagesOfPlan } from '../reboots/package-rules.ts';
 
 /** A write of a group's record, which may also replace the task of one machine. */

@@ -1,4 +1,4 @@
-import { holderAssignmentsOf } from '@muster/core';
+import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
 import type { PlanState } from './plan-state.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { isWanted } from '../hosts/unit-status.ts';

@@ -1,28 +1,19 @@
-import {
-  previousDataOwners,
-  failureBlockingNewFile,
-  fileDuringHaltedChange,
-  isActive,
-  isHolder,
-  isTriggerUnit,
-  restartCountersFor,
-  rollingUpdateOf,
-  unitFactsIn,
-  waitsForTurn,
-  backupGroupsOf,
-  currentProjectRevision,
-  isSameBackupGroup,
-} from '@muster/core';
-import type {
-  Assignment,
-  ClusterSnapshot,
-  Placement,
-  PlacementChange,
-  RescheduleHistory,
-  RequestedMove,
-  Revision,
-  Unit,
-} from '@muster/core';
+import { backupGroupsOf } from '@muster/core/data/backup-groups';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { PlacementChange } from '@muster/core/interfaces/leadership';
+import { isHolder } from '@muster/core/model/assignment';
+import type { Assignment, Placement, RescheduleHistory } from '@muster/core/model/assignment';
+import { isSameBackupGroup } from '@muster/core/model/backup-group';
+import type { RequestedMove } from '@muster/core/model/move';
+import { restartCountersFor } from '@muster/core/model/restart-counters';
+import { waitsForTurn } from '@muster/core/model/rolling-update';
+import type { Revision, Unit } from '@muster/core/model/unit';
+import { isTriggerUnit } from '@muster/core/options/companions';
+import { currentProjectRevision } from '@muster/core/projects/pending-writes';
+import { previousDataOwners } from '@muster/core/projects/renamed-units';
+import { isActive } from '@muster/core/status/activity';
+import { failureBlockingNewFile, fileDuringHaltedChange, rollingUpdateOf } from '@muster/core/status/failed-change';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { assignmentsOf, failuresToStore } from './plan-state.ts';
 import type { DesiredPlacements, PlanState } from './plan-state.ts';
 import { leavingAssignment, mustAwaitStopReport } from './leaving.ts';

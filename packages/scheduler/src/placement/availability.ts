@@ -1,4 +1,5 @@
-import { defaultAvailability, templateOf } from '@muster/core';
+import { defaultAvailability } from '@muster/core/options/availability';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import { hasReachedDesiredState } from '../hosts/unit-status.ts';
 import type { PlanState } from './plan-state.ts';
 import { assignedSpecOn } from '../model/rolling-units.ts';

@@ -1,5 +1,6 @@
-import { isDown } from '@muster/core';
-import type { Assignment, PlacementRefusal } from '@muster/core';
+import type { PlacementRefusal } from '@muster/core/interfaces/explainer';
+import type { Assignment } from '@muster/core/model/assignment';
+import { isDown } from '@muster/core/status/activity';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { terminatingUnitsMatching } from '../constraints/conflicts.ts';

@@ -1,4 +1,4 @@
-import type { Unit } from '@muster/core';
+import type { Unit } from '@muster/core/model/unit';
 import { assignmentsOf, evict } from './plan-state.ts';
 import type { PlanState } from './plan-state.ts';
 import { evictionReason } from '../constraints/filter.ts';

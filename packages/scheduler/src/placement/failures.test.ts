@@ -1,6 +1,7 @@
 // suite: lab
 import * as fc from 'fast-check';
-import type { RescheduleHistory, UnitState } from '@muster/core';
+import type { RescheduleHistory } from '@muster/core/model/assignment';
+import type { UnitState } from '@muster/core/model/unit-state';
 import type { Plan } from './plan.ts';
 import { PlannedCluster as Cluster } from '../testing/planned-cluster.ts';
 

@@ -1,26 +1,17 @@
-import {
-  processActivityOf,
-  cannotExecuteProgram,
-  conditionOf,
-  defaultAvailability,
-  formatUnitFailure,
-  hasCurrentCounters,
-  isActive,
-  isDown,
-  isFailoverHistory,
-  isServing,
-  missingProgramOf,
-  parseUnitName,
-  rescheduleDelayMs,
-  waitsForTurn,
-} from '@muster/core';
-import type {
-  Assignment,
-  RescheduleHistory,
-  ReschedulePolicy,
-  Unit,
-  UnitState,
-} from '@muster/core';
+import { isFailoverHistory } from '@muster/core/model/assignment';
+import type { Assignment, RescheduleHistory } from '@muster/core/model/assignment';
+import { formatUnitFailure } from '@muster/core/model/exit-status';
+import { hasCurrentCounters } from '@muster/core/model/restart-counters';
+import { waitsForTurn } from '@muster/core/model/rolling-update';
+import type { Unit } from '@muster/core/model/unit';
+import type { UnitState } from '@muster/core/model/unit-state';
+import { defaultAvailability } from '@muster/core/options/availability';
+import { rescheduleDelayMs } from '@muster/core/options/reschedule';
+import type { ReschedulePolicy } from '@muster/core/options/reschedule';
+import { processActivityOf, isActive, isDown } from '@muster/core/status/activity';
+import { conditionOf, isServing } from '@muster/core/status/condition';
+import { cannotExecuteProgram, missingProgramOf } from '@muster/core/status/missing-program';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import type { Model } from '../model/model.ts';
 import { upToDateState } from '../hosts/unit-status.ts';
 import { hasUntriedMachine, maxFailedMachines } from './failover-history.ts';

@@ -1,6 +1,7 @@
-import { renamedUnitsOf, isDown } from '@muster/core';
-import type { Assignment } from '@muster/core';
-import { lastLaunchedKeptCopy } from '@muster/core/recovery';
+import { lastLaunchedKeptCopy } from '@muster/core/acceptance/preview';
+import type { Assignment } from '@muster/core/model/assignment';
+import { renamedUnitsOf } from '@muster/core/projects/renamed-units';
+import { isDown } from '@muster/core/status/activity';
 import { assignmentsOf, isMachineForgotten } from './plan-state.ts';
 import type { PlanState } from './plan-state.ts';
 import { upToDateState } from '../hosts/unit-status.ts';

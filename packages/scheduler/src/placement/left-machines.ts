@@ -1,11 +1,10 @@
-import {
-  currentFileOf,
-  dataMoveHelperPrefix,
-  dataRestoreHelperPrefix,
-  optionValues,
-  unitFactsIn,
-} from '@muster/core';
-import type { ClusterSnapshot, Placement } from '@muster/core';
+import { dataRestoreHelperPrefix } from '@muster/core/data/backup-job';
+import { currentFileOf } from '@muster/core/data/directories';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Placement } from '@muster/core/model/assignment';
+import { dataMoveHelperPrefix } from '@muster/core/model/pin';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { optionValues } from '@muster/core/unit-file/parser';
 
 const maxLeft = 4;
 

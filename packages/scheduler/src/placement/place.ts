@@ -1,5 +1,5 @@
-import { previousDataOwners } from '@muster/core';
-import type { Assignment } from '@muster/core';
+import type { Assignment } from '@muster/core/model/assignment';
+import { previousDataOwners } from '@muster/core/projects/renamed-units';
 import { addUnit, markUnitIncoming, removeUnit } from '../hosts/host.ts';
 import { findReplacerOnHost } from '../constraints/replaces.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';

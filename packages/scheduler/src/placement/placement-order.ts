@@ -1,4 +1,4 @@
-import type { Unit } from '@muster/core';
+import type { Unit } from '@muster/core/model/unit';
 import type { Model } from '../model/model.ts';
 
 /**

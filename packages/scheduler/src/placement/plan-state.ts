@@ -1,10 +1,7 @@
-import type {
-  Assignment,
-  PlacementChange,
-  RescheduleHistory,
-  StartedMove,
-  RollingRequestGroup,
-} from '@muster/core';
+import type { PlacementChange } from '@muster/core/interfaces/leadership';
+import type { Assignment, RescheduleHistory } from '@muster/core/model/assignment';
+import type { StartedMove } from '@muster/core/model/move';
+import type { RollingRequestGroup } from '@muster/core/model/rolling-update';
 import { startTermination } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';

@@ -1,12 +1,9 @@
-import type {
-  ChangeWrite,
-  PlacementChange,
-  RescheduleHistory,
-  PlacementRefusal,
-  RequestedMove,
-  StartedMove,
-} from '@muster/core';
-import type { ErrorComparison } from '@muster/core/routes';
+import type { PlacementRefusal } from '@muster/core/interfaces/explainer';
+import type { PlacementChange } from '@muster/core/interfaces/leadership';
+import type { RescheduleHistory } from '@muster/core/model/assignment';
+import type { RequestedMove, StartedMove } from '@muster/core/model/move';
+import type { ChangeWrite } from '@muster/core/model/rolling-update';
+import type { ErrorComparison } from '@muster/core/model/traffic';
 import type { UpSinceTimes } from './up-timer.ts';
 
 /** The usual `PlanOptions.maxChanges`. musterd renews no lease while it plans that many units. */

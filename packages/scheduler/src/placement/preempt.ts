@@ -1,4 +1,4 @@
-import type { PlacementRefusal } from '@muster/core';
+import type { PlacementRefusal } from '@muster/core/interfaces/explainer';
 import { terminatingUnitsMatching } from '../constraints/conflicts.ts';
 import { refusalBlaming } from '../constraints/constraint.ts';
 import { addUnit, removeUnit } from '../hosts/host.ts';

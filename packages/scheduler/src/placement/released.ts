@@ -1,5 +1,6 @@
-import { isActive, isDown, isTriggerUnit } from '@muster/core';
-import type { Assignment } from '@muster/core';
+import type { Assignment } from '@muster/core/model/assignment';
+import { isTriggerUnit } from '@muster/core/options/companions';
+import { isActive, isDown } from '@muster/core/status/activity';
 import { isUpForMinReady } from './availability.ts';
 import { isMachineForgotten } from './plan-state.ts';
 import type { DesiredPlacements, PlanState } from './plan-state.ts';

@@ -1,5 +1,6 @@
-import { resourceNeedOnMachine } from '@muster/core';
-import type { Assignment, UnitResources } from '@muster/core';
+import type { Assignment } from '@muster/core/model/assignment';
+import { resourceNeedOnMachine } from '@muster/core/options/capacity';
+import type { UnitResources } from '@muster/core/options/resources';
 import { evict } from './plan-state.ts';
 import type { PlanState, UnitOnHost } from './plan-state.ts';
 import { isOlder } from '../hosts/unit-spec.ts';

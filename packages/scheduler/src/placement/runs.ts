@@ -1,5 +1,11 @@
-import { isHolder, outcomeOf, jobRunContentHash, unitFactsIn } from '@muster/core';
-import type { Assignment, ClusterSnapshot, PlacementChange, JobRun, Unit } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { PlacementChange } from '@muster/core/interfaces/leadership';
+import { isHolder } from '@muster/core/model/assignment';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { JobRun } from '@muster/core/model/job-run';
+import type { Unit } from '@muster/core/model/unit';
+import { outcomeOf } from '@muster/core/status/condition';
+import { jobRunContentHash, unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { holderOf, upToDateState } from '../hosts/unit-status.ts';
 import type { PlanState } from './plan-state.ts';
 

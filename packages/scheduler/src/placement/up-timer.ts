@@ -1,5 +1,5 @@
-import { isActive } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { isActive } from '@muster/core/status/activity';
 import { copyKey } from '../hosts/copy-key.ts';
 
 /** For each `invocationKey`, when this leader first saw that copy up, in boot-clock ms. */

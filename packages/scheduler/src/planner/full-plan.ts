@@ -1,4 +1,4 @@
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import type { Plan, PlanOptions } from '../placement/plan.ts';
 import { buildModel } from './incremental-model.ts';

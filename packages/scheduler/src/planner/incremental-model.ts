@@ -1,21 +1,16 @@
-import {
-  isHolder,
-  isCordonedOrDraining,
-  templateOf,
-  backupGroupsOf,
-  currentProjectRevision,
-} from '@muster/core';
-import type {
-  ByUnitAndMachine,
-  ChangedRecords,
-  ClusterSnapshot,
-  CorruptRecord,
-  PackingStrategy,
-  BackupGroup,
-} from '@muster/core';
-import { allProjectLimits, confinedProjectOf } from '@muster/core/confinement';
-import type { LimitsByProject } from '@muster/core/confinement';
-import { keptCopiesOf } from '@muster/core/recovery';
+import { confinedProjectOf } from '@muster/core/confinement/ownership';
+import { allProjectLimits } from '@muster/core/confinement/project-limits';
+import { backupGroupsOf } from '@muster/core/data/backup-groups';
+import type { ByUnitAndMachine, ChangedRecords, ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { isHolder } from '@muster/core/model/assignment';
+import type { BackupGroup } from '@muster/core/model/backup-group';
+import type { CorruptRecord } from '@muster/core/model/cluster';
+import type { PackingStrategy } from '@muster/core/model/cluster-settings';
+import type { LimitsByProject } from '@muster/core/model/limits';
+import { isCordonedOrDraining } from '@muster/core/model/maintenance';
+import { currentProjectRevision } from '@muster/core/projects/pending-writes';
+import { keptCopiesOf } from '@muster/core/status/kept-copies';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import { keptSinceRestoreReason } from '../model/kept-units.ts';
 import { isSettled } from './is-settled.ts';
 import {

@@ -1,5 +1,6 @@
-import { isHolder } from '@muster/core';
-import type { Assignment, Unit } from '@muster/core';
+import { isHolder } from '@muster/core/model/assignment';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Unit } from '@muster/core/model/unit';
 import { assignmentFor, isSamePlacement, sameAssignment } from '../placement/assignment-writes.ts';
 import { machineMismatch } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';

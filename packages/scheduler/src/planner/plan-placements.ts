@@ -1,5 +1,7 @@
-import { previousDataOwners } from '@muster/core';
-import type { Assignment, PlacementRefusal, Unit } from '@muster/core';
+import type { PlacementRefusal } from '@muster/core/interfaces/explainer';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Unit } from '@muster/core/model/unit';
+import { previousDataOwners } from '@muster/core/projects/renamed-units';
 import { earliestDeadline } from '../placement/up-timer.ts';
 import { evaluateRollingUpdates, planChangeRecordWrites } from '../rolling-updates/plan-updates.ts';
 import { addPlacementChange } from '../placement/assignment-writes.ts';

@@ -1,5 +1,5 @@
-import { isSurgeName } from '@muster/core';
-import type { ClusterView } from '@muster/core';
+import type { ClusterView } from '@muster/core/interfaces/cluster-view';
+import { isSurgeName } from '@muster/core/unit-file/surge-name';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import { allRecordsAsChanged, IncrementalModel } from './incremental-model.ts';
 import { findPlanDifference, planFromScratch } from './full-plan.ts';

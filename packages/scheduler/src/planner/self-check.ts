@@ -1,4 +1,4 @@
-import type { ClockAndLog } from '@muster/core';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import type { Plan, PlanOptions } from '../placement/plan.ts';
 import type { Model } from '../model/model.ts';
 import type { Planner } from './planner.ts';

@@ -1,4 +1,5 @@
-import type { ClusterSnapshot, ReachedMachine } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { ReachedMachine } from '@muster/core/model/reachability';
 
 export const closedApiReason = 'the leader can no longer connect to its API';
 

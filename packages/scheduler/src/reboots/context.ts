@@ -1,4 +1,6 @@
-import type { EtcdMember, PackageUpdates, RebootTask } from '@muster/core';
+import type { RebootTask } from '@muster/core/model/maintenance';
+import type { PackageUpdates } from '@muster/core/model/package-updates';
+import type { EtcdMember } from '@muster/core/model/update';
 import type { Model } from '../model/model.ts';
 
 /** The input for deciding the steps of reboots. */

@@ -1,4 +1,4 @@
-import type { DataOperation } from '@muster/core';
+import type { DataOperation } from '@muster/core/model/data-operation';
 import { buildModel } from '../planner/incremental-model.ts';
 import { Scene } from '../testing/reboot-scene.ts';
 import { decideReboots } from './decide-reboots.ts';

@@ -1,5 +1,6 @@
-import { machineRebootInfo, osUpdatesRequester } from '@muster/core';
-import type { RebootTask } from '@muster/core';
+import type { RebootTask } from '@muster/core/model/maintenance';
+import { osUpdatesRequester } from '@muster/core/model/package-updates';
+import { machineRebootInfo } from '@muster/core/updates/reboot-facts';
 import type { Reboot, RebootContext, RebootDecision } from './context.ts';
 import { canaryRank, needsRebootForPackages } from './package-rules.ts';
 import { decideRebootStep } from './steps.ts';

@@ -1,4 +1,5 @@
-import { findLeaseBoundUnit, serverInMaintenance } from '@muster/core/recovery';
+import { serverInMaintenance } from '@muster/core/recovery/server-health';
+import { findLeaseBoundUnit } from '@muster/core/status/maintenance-turn';
 import type { Reboot, RebootContext } from './context.ts';
 
 /** The blocker that is reported until the members of etcd have been probed. */

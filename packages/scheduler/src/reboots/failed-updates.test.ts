@@ -1,4 +1,5 @@
-import type { ClusterSnapshot, PackageUpdates } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { PackageUpdates } from '@muster/core/model/package-updates';
 import { minuteMs, origin, Scene } from '../testing/reboot-scene.ts';
 
 function addToSnapshot({ cluster }: Scene, more: Partial<ClusterSnapshot>): void {

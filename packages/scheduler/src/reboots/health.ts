@@ -1,5 +1,8 @@
-import { unfinishedUndos, unknownNextOsVersion } from '@muster/core';
-import type { Machine, MachineOsStatus, RebootTask } from '@muster/core';
+import type { Machine } from '@muster/core/model/machine';
+import type { RebootTask } from '@muster/core/model/maintenance';
+import { unknownNextOsVersion } from '@muster/core/model/update';
+import type { MachineOsStatus } from '@muster/core/model/update';
+import { unfinishedUndos } from '@muster/core/updates/package-undo';
 import {
   conditionOn,
   hasFailedOn,

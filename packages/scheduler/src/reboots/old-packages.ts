@@ -1,5 +1,6 @@
-import { templateOrName } from '@muster/core';
-import type { Canary, ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Canary } from '@muster/core/model/package-updates';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import { reportedState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { instancesOf } from '../model/workload.ts';

@@ -1,12 +1,11 @@
-import {
-  isDrained,
-  processActivityOf,
-  movesUnderWay,
-  templateOrName,
-  undoOf,
-  unitFactsIn,
-} from '@muster/core';
-import type { Maintenance, StartedMove } from '@muster/core';
+import { isDrained } from '@muster/core/model/maintenance';
+import type { Maintenance } from '@muster/core/model/maintenance';
+import { movesUnderWay } from '@muster/core/model/move';
+import type { StartedMove } from '@muster/core/model/move';
+import { processActivityOf } from '@muster/core/status/activity';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
+import { undoOf } from '@muster/core/updates/package-undo';
 import { rejectionReason } from '../constraints/filter.ts';
 import type { Host } from '../hosts/host.ts';
 import { hasClients, reportedState } from '../hosts/unit-status.ts';

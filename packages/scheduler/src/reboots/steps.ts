@@ -1,16 +1,13 @@
-import {
-  awaitedInstallation,
-  defaultRebootPolicy,
-  formatTimeSpan,
-  isInstallingPackages,
-  osUpdatesRequester,
-  rebootLoopRemedy,
-  machineRebootInfo,
-  rebootWindowState,
-  undoOf,
-  withUndo,
-} from '@muster/core';
-import type { Machine, RebootTask } from '@muster/core';
+import type { Machine } from '@muster/core/model/machine';
+import { rebootLoopRemedy } from '@muster/core/model/maintenance';
+import type { RebootTask } from '@muster/core/model/maintenance';
+import { osUpdatesRequester } from '@muster/core/model/package-updates';
+import { defaultRebootPolicy } from '@muster/core/model/update';
+import { formatTimeSpan } from '@muster/core/text/time-span';
+import { awaitedInstallation, isInstallingPackages } from '@muster/core/updates/package-rollout';
+import { undoOf, withUndo } from '@muster/core/updates/package-undo';
+import { machineRebootInfo } from '@muster/core/updates/reboot-facts';
+import { rebootWindowState } from '@muster/core/updates/window';
 import type { JobPauseStep } from '../moves/triggered-jobs.ts';
 import { canaryApiState } from './canary-api.ts';
 import type { Reboot, RebootContext, RebootDecision } from './context.ts';

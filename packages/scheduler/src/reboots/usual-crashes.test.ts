@@ -1,4 +1,5 @@
-import type { ClusterSnapshot, PackageUpdates } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { PackageUpdates } from '@muster/core/model/package-updates';
 import { isUsualCrash, withUsualCrashes } from './usual-crashes.ts';
 
 const unit = 'app.service';

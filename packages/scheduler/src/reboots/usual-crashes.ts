@@ -1,5 +1,6 @@
-import { templateOrName } from '@muster/core';
-import type { ClusterSnapshot, PackageUpdates, UsualCrash } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { PackageUpdates, UsualCrash } from '@muster/core/model/package-updates';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 
 /** Moves and reboots erase a crash from its unit's state, so the record keeps it for this long. */
 const rememberMs = 30 * 86_400_000;

@@ -1,18 +1,14 @@
-import { isDown, isHolder, unitFactsIn } from '@muster/core';
-import type {
-  Assignment,
-  ClusterSnapshot,
-  DueUnitWrite,
-  PlacementChange,
-  UnitAddressesWrite,
-} from '@muster/core';
-import {
-  newerPinNotes,
-  undosPendingInHold,
-  wasStoppedDuringHold,
-  previewRestoreAcceptance,
-} from '@muster/core/recovery';
-import type { KeptUnitRelocation } from '@muster/core/recovery';
+import { undosPendingInHold } from '@muster/core/acceptance/pending-undos';
+import { wasStoppedDuringHold, previewRestoreAcceptance } from '@muster/core/acceptance/preview';
+import type { KeptUnitRelocation } from '@muster/core/acceptance/preview';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { PlacementChange, UnitAddressesWrite } from '@muster/core/interfaces/leadership';
+import { isHolder } from '@muster/core/model/assignment';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { DueUnitWrite } from '@muster/core/projects/pending-writes';
+import { isDown } from '@muster/core/status/activity';
+import { newerPinNotes } from '@muster/core/status/noted-records';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { isLoadedOrLaunched } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import {

@@ -1,16 +1,13 @@
-import {
-  assignmentProgress,
-  isHolder,
-  isServing,
-  unitFactsIn,
-  templateOf,
-  unitProgress,
-  waitsForTurn,
-  currentProjectRevision,
-} from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
-import { isKeptCopyReleased, keptCopiesOf, keptCopyDifference } from '@muster/core/recovery';
-import type { KeptCopy, KeptCopyRelease } from '@muster/core/recovery';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { isHolder } from '@muster/core/model/assignment';
+import { waitsForTurn } from '@muster/core/model/rolling-update';
+import { currentProjectRevision } from '@muster/core/projects/pending-writes';
+import { assignmentProgress, unitProgress } from '@muster/core/projects/unit-progress';
+import type { KeptCopy, KeptCopyRelease } from '@muster/core/recovery/kept';
+import { isServing } from '@muster/core/status/condition';
+import { isKeptCopyReleased, keptCopiesOf, keptCopyDifference } from '@muster/core/status/kept-copies';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import { earliestDeadline } from '../placement/up-timer.ts';
 import { hasRunningAgent } from '../rolling-updates/members.ts';
 import { holderOnOtherMachine, isKeptCopyOverruled } from '../model/kept-units.ts';

@@ -1,14 +1,13 @@
-import { findBlockingFailure, surgeNameOf, surgeSourceHash, unitFactsIn } from '@muster/core';
-import type {
-  Address,
-  Assignment,
-  BlueGreenStage,
-  ClusterSnapshot,
-  RollingUpdateFields,
-  RollingRequestGroup,
-  Unit,
-} from '@muster/core';
-import { enforcesAccessRules, strictestAccessRules } from '@muster/core/routes';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Address } from '@muster/core/model/address';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { BlueGreenStage, RollingUpdateFields, RollingRequestGroup } from '@muster/core/model/rolling-update';
+import type { Unit } from '@muster/core/model/unit';
+import { enforcesAccessRules, strictestAccessRules } from '@muster/core/routes/route-settings';
+import { findBlockingFailure } from '@muster/core/status/failed-change';
+import { surgeSourceHash } from '@muster/core/unit-facts/surge-file';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { surgeNameOf } from '@muster/core/unit-file/surge-name';
 import { rejectionReason } from '../constraints/filter.ts';
 import { hasClients, hasFailedOn, holderOf, isRunning } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';

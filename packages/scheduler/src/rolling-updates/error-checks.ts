@@ -1,19 +1,13 @@
-import {
-  findBlockingFailure,
-  holderAssignmentsOf,
-  isSurgeName,
-  surgeNameOf,
-  surgeSourceHash,
-  unitFactsIn,
-} from '@muster/core';
-import type { Assignment, ErrorCheck, RollingUpdateFields, Unit } from '@muster/core';
-import {
-  describeErrorCounts,
-  errorCheckBounds,
-  errorPercent,
-  exceedsErrorLimit,
-  noTraffic,
-} from '@muster/core/routes';
+import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { ErrorCheck, RollingUpdateFields } from '@muster/core/model/rolling-update';
+import { noTraffic } from '@muster/core/model/traffic';
+import type { Unit } from '@muster/core/model/unit';
+import { describeErrorCounts, errorCheckBounds, errorPercent, exceedsErrorLimit } from '@muster/core/routes/error-limit';
+import { findBlockingFailure } from '@muster/core/status/failed-change';
+import { surgeSourceHash } from '@muster/core/unit-facts/surge-file';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { isSurgeName, surgeNameOf } from '@muster/core/unit-file/surge-name';
 import { hasReachedDesiredState, reportedState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { turnRestartsCopy } from '../model/rolling-units.ts';

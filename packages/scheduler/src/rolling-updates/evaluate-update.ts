@@ -1,20 +1,12 @@
-import {
-  findBlockingFailure,
-  changeFailureOfFile,
-  groupBy,
-  movesUnderWay,
-  unitFactsIn,
-  waitsForTurn,
-} from '@muster/core';
-import type {
-  Assignment,
-  RollingUpdate,
-  RollingUpdateFields,
-  ChangeFailure,
-  RollingRequestGroup,
-  Unit,
-} from '@muster/core';
-import { keptCopiesOf } from '@muster/core/recovery';
+import type { Assignment } from '@muster/core/model/assignment';
+import { movesUnderWay } from '@muster/core/model/move';
+import { waitsForTurn } from '@muster/core/model/rolling-update';
+import type { RollingUpdate, RollingUpdateFields, ChangeFailure, RollingRequestGroup } from '@muster/core/model/rolling-update';
+import type { Unit } from '@muster/core/model/unit';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { findBlockingFailure, changeFailureOfFile } from '@muster/core/status/failed-change';
+import { keptCopiesOf } from '@muster/core/status/kept-copies';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import {
   hasReachedDesiredState,
   isFinishedOrSkipped,

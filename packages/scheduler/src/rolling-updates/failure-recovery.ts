@@ -1,11 +1,10 @@
-import {
-  hasCurrentCounters,
-  isHolder,
-  instancesUnblockedByStop,
-  unitFactsIn,
-  waitsForTurn,
-} from '@muster/core';
-import type { Assignment, ChangeFailure } from '@muster/core';
+import { isHolder } from '@muster/core/model/assignment';
+import type { Assignment } from '@muster/core/model/assignment';
+import { hasCurrentCounters } from '@muster/core/model/restart-counters';
+import { waitsForTurn } from '@muster/core/model/rolling-update';
+import type { ChangeFailure } from '@muster/core/model/rolling-update';
+import { instancesUnblockedByStop } from '@muster/core/status/failed-change';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { hasReachedDesiredState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import type { PlanState } from '../placement/plan-state.ts';

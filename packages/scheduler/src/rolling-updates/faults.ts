@@ -1,12 +1,13 @@
-import {
-  rollingUpdateOf,
-  describeFailedOutcome,
-  formatUnitFailure,
-  formatTimeSpan,
-  unitFactsIn,
-  withoutSurgePrefix,
-} from '@muster/core';
-import type { Assignment, ChangeFailure, Crash, Requirements } from '@muster/core';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Crash } from '@muster/core/model/check-state';
+import { formatUnitFailure } from '@muster/core/model/exit-status';
+import type { ChangeFailure } from '@muster/core/model/rolling-update';
+import type { Requirements } from '@muster/core/options/requirements';
+import { rollingUpdateOf } from '@muster/core/status/failed-change';
+import { describeFailedOutcome } from '@muster/core/status/failure-phrases';
+import { formatTimeSpan } from '@muster/core/text/time-span';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { withoutSurgePrefix } from '@muster/core/unit-file/surge-name';
 import { conditionOn, hasFailedOn, upToDateState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 

@@ -1,4 +1,4 @@
-import { hasCurrentCounters } from '@muster/core';
+import { hasCurrentCounters } from '@muster/core/model/restart-counters';
 import { isSchedulable } from '../hosts/host.ts';
 import type { Model } from '../model/model.ts';
 import type { ChangeMember } from '../model/workload.ts';

@@ -1,4 +1,4 @@
-import type { RequestedMove } from '@muster/core';
+import type { RequestedMove } from '@muster/core/model/move';
 import { ChangingCluster, unhealthy, versionOf } from '../testing/changing-cluster.ts';
 
 const web = [1, 2, 3].map((i) => `web@${i}.service`);

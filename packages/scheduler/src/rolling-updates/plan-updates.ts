@@ -1,11 +1,8 @@
-import {
-  rollingUpdateOf,
-  findBlockingFailure,
-  isHolder,
-  templateOf,
-  waitsForTurn,
-} from '@muster/core';
-import type { RollingUpdate, RollingUpdateFields, ChangeWrite } from '@muster/core';
+import { isHolder } from '@muster/core/model/assignment';
+import { waitsForTurn } from '@muster/core/model/rolling-update';
+import type { RollingUpdate, RollingUpdateFields, ChangeWrite } from '@muster/core/model/rolling-update';
+import { rollingUpdateOf, findBlockingFailure } from '@muster/core/status/failed-change';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import { copyKey, parseCopyKey } from '../hosts/copy-key.ts';
 import { hasReachedDesiredState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';

@@ -1,4 +1,4 @@
-import type { RollingUpdateFields } from '@muster/core';
+import type { RollingUpdateFields } from '@muster/core/model/rolling-update';
 import { truncateChangeRecord } from './record-size.ts';
 
 /** Each instance has a file of its own, and all are rolled back. */

@@ -1,4 +1,4 @@
-import type { RollingUpdateFields } from '@muster/core';
+import type { RollingUpdateFields } from '@muster/core/model/rolling-update';
 
 /** etcd limits a write to 1.4 MB, and a record that it refuses would block every plan. */
 const maxListBytes = 600_000;

@@ -1,6 +1,6 @@
 // suite: lab
-import { unitProgress } from '@muster/core';
-import type { Crash } from '@muster/core';
+import type { Crash } from '@muster/core/model/check-state';
+import { unitProgress } from '@muster/core/projects/unit-progress';
 import { createExplainer } from '../explain/explainer.ts';
 import { unusedUnitFiles } from '../leader/garbage-collection.ts';
 import { ChangingCluster, unhealthy, versionOf } from '../testing/changing-cluster.ts';

@@ -1,48 +1,30 @@
-import {
-  dueUnitWrites,
-  planEarlyDestroys,
-  groupBy,
-  templateOrName,
-  unitsWaitingForOrder,
-  pinnedTagsIn,
-  pinsOfRenamedUnits,
-  isDroppedByRevision,
-  isInUnfinishedChange,
-  findRolloutBlockers,
-  findUndeclaredPortHolders,
-  removalProgress,
-  rolloutScope,
-  unitFactsIn,
-  unitProgress,
-  currentProjectRevision,
-  rollingUpdateOf,
-  bumpRestartCounter,
-  changeFailureOfFile,
-  blockingFailure,
-  isServing,
-  carryOverRerun,
-  templateOf,
-  isBeingRestored,
-  unitsNeededForRestores,
-} from '@muster/core';
-import type {
-  ClusterSnapshot,
-  DueUnitWrite,
-  StickyPinWrite,
-  Project,
-  ProjectRevision,
-  RolloutScope,
-  RolloutWrite,
-  Unit,
-  RestartCounters,
-  UnitWrite,
-} from '@muster/core';
-import {
-  revisionRequestedAt,
-  keptCopyBlocksDestroy,
-  wasStoppedDuringHold,
-  keptCopiesOf,
-} from '@muster/core/recovery';
+import { revisionRequestedAt } from '@muster/core/acceptance/pending-undos';
+import { wasStoppedDuringHold } from '@muster/core/acceptance/preview';
+import { isBeingRestored, unitsNeededForRestores } from '@muster/core/data/backup-groups';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { RolloutWrite } from '@muster/core/interfaces/leadership';
+import type { StickyPinWrite, UnitWrite } from '@muster/core/interfaces/unit-registry';
+import type { Project, ProjectRevision } from '@muster/core/model/project';
+import { bumpRestartCounter, carryOverRerun } from '@muster/core/model/restart-counters';
+import type { RestartCounters } from '@muster/core/model/restart-counters';
+import type { Unit } from '@muster/core/model/unit';
+import { planEarlyDestroys } from '@muster/core/projects/early-destroys';
+import { dueUnitWrites, isDroppedByRevision, currentProjectRevision } from '@muster/core/projects/pending-writes';
+import type { DueUnitWrite } from '@muster/core/projects/pending-writes';
+import { findUndeclaredPortHolders } from '@muster/core/projects/port-holders';
+import { pinsOfRenamedUnits } from '@muster/core/projects/renamed-units';
+import { findRolloutBlockers } from '@muster/core/projects/rollout-blockers';
+import { unitsWaitingForOrder } from '@muster/core/projects/rollout-order';
+import { rolloutScope } from '@muster/core/projects/rollout-scope';
+import type { RolloutScope } from '@muster/core/projects/rollout-scope';
+import { removalProgress, unitProgress } from '@muster/core/projects/unit-progress';
+import { pinnedTagsIn } from '@muster/core/quadlet/pinned-images';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { isServing } from '@muster/core/status/condition';
+import { isInUnfinishedChange, rollingUpdateOf, changeFailureOfFile, blockingFailure } from '@muster/core/status/failed-change';
+import { keptCopyBlocksDestroy, keptCopiesOf } from '@muster/core/status/kept-copies';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { templateOrName, templateOf } from '@muster/core/unit-file/unit-name';
 import { CopyUptimeTimer } from '../placement/up-timer.ts';
 import type { UpSinceTimes } from '../placement/up-timer.ts';
 

@@ -1,19 +1,15 @@
-import { failureBlockingNewFile, getOrCreate } from '@muster/core';
-import type { UnitAddressesWrite, ClusterSnapshot } from '@muster/core';
-import { keptCopiesOf } from '@muster/core/recovery';
-import {
-  certificateFinder,
-  defaultRouteTimeoutMs,
-  routeHostRefs,
-  strictestAccessRules,
-  wildcardOfHost,
-} from '@muster/core/routes';
-import type {
-  CertificateCredential,
-  RouteHostRef,
-  RouteHost,
-  RoutePath,
-} from '@muster/core/routes';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { UnitAddressesWrite } from '@muster/core/interfaces/leadership';
+import { defaultRouteTimeoutMs, wildcardOfHost } from '@muster/core/model/route';
+import type { RouteHost, RoutePath } from '@muster/core/model/route';
+import { routeHostRefs } from '@muster/core/routes/host-references';
+import type { RouteHostRef } from '@muster/core/routes/host-references';
+import { certificateFinder } from '@muster/core/routes/proxy-credentials';
+import type { CertificateCredential } from '@muster/core/routes/proxy-credentials';
+import { strictestAccessRules } from '@muster/core/routes/route-settings';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { failureBlockingNewFile } from '@muster/core/status/failed-change';
+import { keptCopiesOf } from '@muster/core/status/kept-copies';
 import type { CopyAddressFields } from '../model/copy-address.ts';
 
 interface HostPlan {

@@ -1,13 +1,10 @@
-import type {
-  UnitAddressesWrite,
-  Clock,
-  ClusterSnapshot,
-  Leadership,
-  Log,
-  Revision,
-} from '@muster/core';
-import { warnOnce } from '@muster/core';
-import type { RouteHost } from '@muster/core/routes';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { UnitAddressesWrite, Leadership } from '@muster/core/interfaces/leadership';
+import type { RouteHost } from '@muster/core/model/route';
+import type { Revision } from '@muster/core/model/unit';
+import type { Clock } from '@muster/core/runtime/clock';
+import { warnOnce } from '@muster/core/runtime/log';
+import type { Log } from '@muster/core/runtime/log';
 import { planRouteHostOwners } from './plan-hosts.ts';
 
 interface Parts {

@@ -1,13 +1,11 @@
-import {
-  deriveSurgeFile,
-  parseUnitFile,
-  serializeUnitFile,
-  surgeNameOf,
-  unitFactsOf,
-} from '@muster/core';
-import type { UnitAddressesWrite, UnitState } from '@muster/core';
-import type { StoredLimits } from '@muster/core/confinement';
-import { keptUnitFileExcerpt } from '@muster/core/recovery';
+import type { UnitAddressesWrite } from '@muster/core/interfaces/leadership';
+import type { StoredLimits } from '@muster/core/model/limits';
+import type { UnitState } from '@muster/core/model/unit-state';
+import { keptUnitFileExcerpt } from '@muster/core/recovery/kept';
+import { deriveSurgeFile } from '@muster/core/unit-facts/surge-file';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
+import { parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
+import { surgeNameOf } from '@muster/core/unit-file/surge-name';
 import { checked, instancesOf } from '../testing/checked-cluster.ts';
 import { RoutedCluster } from '../testing/routed-cluster.ts';
 import { planRouteHostOwners } from './plan-hosts.ts';

@@ -1,4 +1,4 @@
-import type { PlacementRefusal } from '@muster/core';
+import type { PlacementRefusal } from '@muster/core/interfaces/explainer';
 import type { Model } from '../model/model.ts';
 import { firstByName, terminatingUnitsMatching } from '../constraints/conflicts.ts';
 import { refusalBlaming } from '../constraints/constraint.ts';

@@ -1,16 +1,12 @@
-import {
-  previousDataOwners,
-  isRolledOut,
-  meetsMetadataTest,
-  metadataValue,
-  templateOf,
-  currentProjectRevision,
-  isSurgeName,
-  unsupportedKeyReason,
-  withoutSurgePrefix,
-} from '@muster/core';
-import { newerPinNotes } from '@muster/core/recovery';
-import type { ClusterSnapshot, Preferences, SpreadPreference } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { meetsMetadataTest, metadataValue } from '@muster/core/options/metadata-expression';
+import type { Preferences, SpreadPreference } from '@muster/core/options/preferences';
+import { isRolledOut, currentProjectRevision } from '@muster/core/projects/pending-writes';
+import { previousDataOwners } from '@muster/core/projects/renamed-units';
+import { unsupportedKeyReason } from '@muster/core/quadlet/podman-version';
+import { newerPinNotes } from '@muster/core/status/noted-records';
+import { isSurgeName, withoutSurgePrefix } from '@muster/core/unit-file/surge-name';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import { addCount } from '../collections/counts.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';

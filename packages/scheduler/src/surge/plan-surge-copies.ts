@@ -1,15 +1,10 @@
-import {
-  blockingFailure,
-  deriveSurgeFile,
-  hashUnitFile,
-  rollingUpdateOf,
-  serializeUnitFile,
-  surgeNameOf,
-  templateOrName,
-  tryParseUnitFile,
-  withoutSurgePrefix,
-} from '@muster/core';
-import type { Origin, Unit, UnitWrite } from '@muster/core';
+import type { UnitWrite } from '@muster/core/interfaces/unit-registry';
+import type { Origin, Unit } from '@muster/core/model/unit';
+import { blockingFailure, rollingUpdateOf } from '@muster/core/status/failed-change';
+import { deriveSurgeFile } from '@muster/core/unit-facts/surge-file';
+import { hashUnitFile, serializeUnitFile, tryParseUnitFile } from '@muster/core/unit-file/parser';
+import { surgeNameOf, withoutSurgePrefix } from '@muster/core/unit-file/surge-name';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import {
   blueGreenStageIn,
   isSurgeCopyServing,

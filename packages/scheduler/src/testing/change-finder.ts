@@ -1,4 +1,4 @@
-import type { ByUnitAndMachine, ChangedRecords, ClusterSnapshot } from '@muster/core';
+import type { ByUnitAndMachine, ChangedRecords, ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 
 type Seen = Pick<
   ClusterSnapshot,

@@ -1,5 +1,6 @@
-import { isHolder } from '@muster/core';
-import type { Assignment, UnitState } from '@muster/core';
+import { isHolder } from '@muster/core/model/assignment';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { UnitState } from '@muster/core/model/unit-state';
 import { PlannedCluster } from './planned-cluster.ts';
 import { writeMoves } from './moving-cluster.ts';
 

@@ -1,4 +1,4 @@
-import { isServing } from '@muster/core';
+import { isServing } from '@muster/core/status/condition';
 import { createExplainer } from '../explain/explainer.ts';
 import { MovingCluster } from './moving-cluster.ts';
 import { PlannedCluster } from './planned-cluster.ts';

@@ -1,5 +1,8 @@
-import { parseUnitFile, runtimeOptionsHash } from '@muster/core';
-import type { Assignment, Rebalance, UnitState } from '@muster/core';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Rebalance } from '@muster/core/model/move';
+import type { UnitState } from '@muster/core/model/unit-state';
+import { runtimeOptionsHash } from '@muster/core/unit-file/compare';
+import { parseUnitFile } from '@muster/core/unit-file/parser';
 import { buildModel } from '../planner/incremental-model.ts';
 import { planNextMoves } from '../moves/mover.ts';
 import type { Plan } from '../placement/plan.ts';

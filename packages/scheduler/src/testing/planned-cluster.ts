@@ -1,39 +1,25 @@
-import {
-  defaultAvailability,
-  hashUnitFile,
-  parseRequirements,
-  parseUnitFile,
-  recordVersion,
-  serializeUnitFile,
-  storeFormat,
-} from '@muster/core';
-import type { StoredLimits } from '@muster/core/confinement';
-import type {
-  Address,
-  Assignment,
-  Brake,
-  Capacity,
-  RollingUpdate,
-  ClusterSnapshot,
-  CorruptRecord,
-  Credential,
-  DrainTask,
-  StickyPin,
-  MachineLoss,
-  Machine,
-  OperatorMetadata,
-  Maintenance,
-  Placement,
-  PlacementChange,
-  Policy,
-  Rebalance,
-  RequestedMoves,
-  Unit,
-  RestartCounters,
-  UnitState,
-  UpdateGroup,
-} from '@muster/core';
-import type { RouteHost } from '@muster/core/routes';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { PlacementChange } from '@muster/core/interfaces/leadership';
+import type { Address } from '@muster/core/model/address';
+import type { Assignment, Placement } from '@muster/core/model/assignment';
+import type { Brake, CorruptRecord } from '@muster/core/model/cluster';
+import type { Policy } from '@muster/core/model/cluster-settings';
+import type { Credential } from '@muster/core/model/credential';
+import type { StoredLimits } from '@muster/core/model/limits';
+import type { Capacity, MachineLoss, Machine, OperatorMetadata } from '@muster/core/model/machine';
+import type { DrainTask, Maintenance } from '@muster/core/model/maintenance';
+import type { Rebalance, RequestedMoves } from '@muster/core/model/move';
+import type { StickyPin } from '@muster/core/model/pin';
+import { recordVersion, storeFormat } from '@muster/core/model/releases';
+import type { RestartCounters } from '@muster/core/model/restart-counters';
+import type { RollingUpdate } from '@muster/core/model/rolling-update';
+import type { RouteHost } from '@muster/core/model/route';
+import type { Unit } from '@muster/core/model/unit';
+import type { UnitState } from '@muster/core/model/unit-state';
+import type { UpdateGroup } from '@muster/core/model/update';
+import { defaultAvailability } from '@muster/core/options/availability';
+import { parseRequirements } from '@muster/core/options/requirements';
+import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import { updateFailedMachineTimes } from '../liveness/absence.ts';
 import type { FailedMachineTimes } from '../placement/plan.ts';
 import { forgottenMachines } from '../liveness/brake.ts';

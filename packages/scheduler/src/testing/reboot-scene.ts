@@ -1,4 +1,6 @@
-import type { EtcdMember, Machine, MachineOsStatus, RebootTask, UpdateGroup } from '@muster/core';
+import type { Machine } from '@muster/core/model/machine';
+import type { RebootTask } from '@muster/core/model/maintenance';
+import type { EtcdMember, MachineOsStatus, UpdateGroup } from '@muster/core/model/update';
 import { buildModel } from '../planner/incremental-model.ts';
 import { MovingCluster } from './moving-cluster.ts';
 import { PlannedCluster } from './planned-cluster.ts';

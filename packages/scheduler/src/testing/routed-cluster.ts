@@ -1,5 +1,5 @@
-import type { Machine } from '@muster/core';
-import { backendsByRoute, activeBackends } from '@muster/core/routes';
+import type { Machine } from '@muster/core/model/machine';
+import { backendsByRoute, activeBackends } from '@muster/core/routes/backends';
 import { Planner } from '../planner/planner.ts';
 import { planRouteHostOwners } from '../routes/plan-hosts.ts';
 import { ChangeFinder } from './change-finder.ts';

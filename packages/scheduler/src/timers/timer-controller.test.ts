@@ -1,6 +1,7 @@
-import { defaultSnapshotOf, mergeTimerHistory } from '@muster/core';
-import type { TimerRecord, TimerState } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import { defaultSnapshotOf } from '@muster/core/data/default-snapshot';
+import type { TimerRecord, TimerState } from '@muster/core/model/timer';
+import { mergeTimerHistory } from '@muster/core/unit-facts/timer-history';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { PlannedCluster } from '../testing/planned-cluster.ts';
 import { TimerController } from './timer-controller.ts';
 

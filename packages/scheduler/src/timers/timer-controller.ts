@@ -1,21 +1,13 @@
-import {
-  isActive,
-  maxTimerSkewMs,
-  sameTimer,
-  mergeTimerHistory,
-  unitFactsIn,
-  warnOnce,
-  wasStoppedSince,
-} from '@muster/core';
-import type {
-  Clock,
-  ClusterSnapshot,
-  Leadership,
-  Log,
-  PlacementChange,
-  TimerHistory,
-  TimerWrite,
-} from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Leadership, PlacementChange } from '@muster/core/interfaces/leadership';
+import { maxTimerSkewMs, sameTimer } from '@muster/core/model/timer';
+import type { TimerHistory, TimerWrite } from '@muster/core/model/timer';
+import type { Clock } from '@muster/core/runtime/clock';
+import { warnOnce } from '@muster/core/runtime/log';
+import type { Log } from '@muster/core/runtime/log';
+import { isActive } from '@muster/core/status/activity';
+import { mergeTimerHistory, wasStoppedSince } from '@muster/core/unit-facts/timer-history';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 
 interface Parts {
   readonly leadership: Pick<Leadership, 'writeTimers'>;

@@ -1,5 +1,6 @@
-import { blockingFailure, rollingUpdateOf, templateOrName } from '@muster/core';
-import type { Assignment } from '@muster/core';
+import type { Assignment } from '@muster/core/model/assignment';
+import { blockingFailure, rollingUpdateOf } from '@muster/core/status/failed-change';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import { blueGreenStageIn, isCoveredByEarlierSurgeCopy } from '../rolling-updates/blue-green.ts';
 import { workloadOf } from '../model/workload.ts';
 import { hasClients, hasFailedOn } from '../hosts/unit-status.ts';

@@ -1,10 +1,7 @@
-import {
-  isMarkedForRollback,
-  rollingUpdateOf,
-  templateOf,
-  maxUnavailableCount,
-} from '@muster/core';
-import type { Assignment } from '@muster/core';
+import type { Assignment } from '@muster/core/model/assignment';
+import { maxUnavailableCount } from '@muster/core/options/availability';
+import { isMarkedForRollback, rollingUpdateOf } from '@muster/core/status/failed-change';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import { copyKey } from '../hosts/copy-key.ts';
 import { conditionOn, healthStatusOn, isRunning, upToDateState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';

@@ -1,5 +1,6 @@
-import { processActivityOf } from '@muster/core';
-import type { Assignment, Credential } from '@muster/core';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Credential } from '@muster/core/model/credential';
+import { processActivityOf } from '@muster/core/status/activity';
 import { hasFailedOn, isRunning, upToDateState } from '../hosts/unit-status.ts';
 import { credentialsOf, newerCredentials } from '../model/credential-index.ts';
 import type { Model } from '../model/model.ts';

@@ -1,5 +1,6 @@
-import { isFailoverHistory, getOrCreate } from '@muster/core';
-import type { Assignment } from '@muster/core';
+import { isFailoverHistory } from '@muster/core/model/assignment';
+import type { Assignment } from '@muster/core/model/assignment';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import {
   hasFailedOn,
   isFinishedOrSkipped,

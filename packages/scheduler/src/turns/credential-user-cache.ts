@@ -1,6 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
-import { getOrCreate, isHolder, templateOf } from '@muster/core';
-import type { Assignment, ChangedRecords } from '@muster/core';
+import type { ChangedRecords } from '@muster/core/interfaces/cluster-view';
+import { isHolder } from '@muster/core/model/assignment';
+import type { Assignment } from '@muster/core/model/assignment';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import { hasFailedOn, hasReachedDesiredState, upToDateState } from '../hosts/unit-status.ts';
 import { isAddressUnpublished } from '../model/copy-address.ts';
 import { newerCredentials } from '../model/credential-index.ts';

@@ -1,5 +1,6 @@
-import { rollingUpdateOf, waitsForTurn } from '@muster/core';
-import type { Assignment } from '@muster/core';
+import type { Assignment } from '@muster/core/model/assignment';
+import { waitsForTurn } from '@muster/core/model/rolling-update';
+import { rollingUpdateOf } from '@muster/core/status/failed-change';
 import { machineMismatch } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { turnRestartsCopy } from '../model/rolling-units.ts';

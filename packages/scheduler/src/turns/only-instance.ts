@@ -1,5 +1,8 @@
-import { isServing, movesUnderWay, unitFactsIn, templateOf } from '@muster/core';
-import type { LoneInstanceRestart } from '@muster/core';
+import type { LoneInstanceRestart } from '@muster/core/interfaces/explainer';
+import { movesUnderWay } from '@muster/core/model/move';
+import { isServing } from '@muster/core/status/condition';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { isLaunched, reportedState, servesWhileUnhealthy } from '../hosts/unit-status.ts';

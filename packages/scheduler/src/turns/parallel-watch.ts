@@ -1,5 +1,7 @@
-import { availableLastHealthyVersion, templateOrName } from '@muster/core';
-import type { Assignment, Unit } from '@muster/core';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { Unit } from '@muster/core/model/unit';
+import { availableLastHealthyVersion } from '@muster/core/status/failed-change';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import { hasReachedDesiredState } from '../hosts/unit-status.ts';
 import { workloadOf } from '../model/workload.ts';
 import { areNewRulesLoaded } from '../rolling-updates/blue-green.ts';

@@ -1,5 +1,5 @@
-import { processActivityOf } from '@muster/core';
-import type { Assignment } from '@muster/core';
+import type { Assignment } from '@muster/core/model/assignment';
+import { processActivityOf } from '@muster/core/status/activity';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import {
   hasFailedOn,

@@ -1,5 +1,8 @@
-import { holderAssignmentsOf, processActivityOf, blockingFailure } from '@muster/core';
-import type { Assignment, RollingRequestGroup } from '@muster/core';
+import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { RollingRequestGroup } from '@muster/core/model/rolling-update';
+import { processActivityOf } from '@muster/core/status/activity';
+import { blockingFailure } from '@muster/core/status/failed-change';
 import { mayFailureClearSoon } from '../rolling-updates/failure-recovery.ts';
 import { healthStatusOn, upToDateState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';

@@ -1,4 +1,6 @@
-import { getOrCreate, groupBy, templateOf, templateOrName } from '@muster/core';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { templateOf, templateOrName } from '@muster/core/unit-file/unit-name';
 import { removalOf, workloadOf } from '../model/workload.ts';
 import { addUnit, isSchedulable } from '../hosts/host.ts';
 import type { Host } from '../hosts/host.ts';

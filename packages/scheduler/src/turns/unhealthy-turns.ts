@@ -1,4 +1,6 @@
-import { lastHealthyVersion, templateOf, maxUnavailableCount } from '@muster/core';
+import { maxUnavailableCount } from '@muster/core/options/availability';
+import { lastHealthyVersion } from '@muster/core/status/failed-change';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { healthStatusOn, servesWhileUnhealthy } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';

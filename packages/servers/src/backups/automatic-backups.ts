@@ -1,9 +1,11 @@
 import { mkdir } from 'node:fs/promises';
 import { createBackupEncryption } from '@muster/cluster-backup';
-import { formatBytes, messageOf, Mutex } from '@muster/core';
-import type { Revision } from '@muster/core';
-import { isRestorePending } from '@muster/core/recovery';
-import type { BackupHealth } from '@muster/core/recovery';
+import type { Revision } from '@muster/core/model/unit';
+import { isRestorePending } from '@muster/core/recovery/restore';
+import type { BackupHealth } from '@muster/core/recovery/server-health';
+import { Mutex } from '@muster/core/runtime/concurrency';
+import { messageOf } from '@muster/core/runtime/errors';
+import { formatBytes } from '@muster/core/text/quantities';
 import type { Config } from '@muster/host';
 import type { MemberDataMark, MemberDataReader } from '@muster/registry';
 import { backupDirectory, listBackups, saveBackup } from './backup-files.ts';

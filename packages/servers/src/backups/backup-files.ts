@@ -1,6 +1,7 @@
 import { mkdir, mkdtemp, readdir, rename, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { groupBy, fallbackOnErrorCodes } from '@muster/core';
+import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
+import { groupBy } from '@muster/core/runtime/group-by';
 import { writeFileAtomically } from '@muster/host';
 
 /**

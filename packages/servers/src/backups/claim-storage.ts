@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import type { BackupManifest } from '@muster/cluster-backup';
 import type { BackupStorageClaimer } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
-import { messageOf } from '@muster/core';
+import { messageOf } from '@muster/core/runtime/errors';
 import { openRestic, ResticError } from './restic.ts';
 import type { Restic } from './restic.ts';
 

@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, open, readdir, rm, truncate, writeFile } from 'node:fs/
 import type { FileHandle } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { snapshotHashBytes } from '@muster/cluster-backup';
-import type { Log } from '@muster/core';
+import type { Log } from '@muster/core/runtime/log';
 import type { EtcdSnapshot } from '@muster/registry';
 import { runProgram } from '@muster/systemd';
 

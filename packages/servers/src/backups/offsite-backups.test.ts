@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
-import type { Restore } from '@muster/core/recovery';
-import { VirtualClock } from '@muster/core/testing';
+import type { Restore } from '@muster/core/recovery/restore';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { MemoryStore, openFakeRegistry } from '@muster/registry';
 import type { Registry } from '@muster/registry';
 import { findFailingClusterBackup } from '../../../core/src/status/backup-storage-problems.ts';

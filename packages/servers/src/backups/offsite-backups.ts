@@ -1,8 +1,12 @@
 import { syncBackupSecrets } from '@muster/control/credentials/backup-secrets';
-import { messageOf } from '@muster/core';
-import type { ClockAndLog, ClusterSnapshot, UnitRegistry } from '@muster/core';
-import { backupPauseOf, clusterBackupIntervalMs } from '@muster/core/recovery';
-import type { BackupStorage, ResticVariables } from '@muster/core/recovery';
+import { backupPauseOf } from '@muster/core/data/backup-secret';
+import type { ResticVariables } from '@muster/core/data/restic-env';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import { clusterBackupIntervalMs } from '@muster/core/model/backup-storage';
+import type { BackupStorage } from '@muster/core/model/backup-storage';
+import { messageOf } from '@muster/core/runtime/errors';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import type { EtcdAdmin } from '@muster/registry';
 import { pauseFactor } from './automatic-backups.ts';
 import type { BackupUploader } from './backup-maker.ts';

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { withoutUrlSecrets } from '@muster/core/recovery';
-import type { ResticVariables } from '@muster/core/recovery';
+import { withoutUrlSecrets } from '@muster/core/data/restic-env';
+import type { ResticVariables } from '@muster/core/data/restic-env';
 import { sftpScript } from '@muster/data';
 import { runProgram } from '@muster/systemd';
 import runRestic from './run-restic.sh' with { type: 'text' };

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, readlink, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Log } from '@muster/core';
+import type { Log } from '@muster/core/runtime/log';
 import { createClock } from '../../../host/src/runtime/clock.ts';
 import { startDevEtcd } from './dev-etcd.ts';
 import type { DevEtcd } from './dev-etcd.ts';

@@ -1,7 +1,11 @@
 import { chmod, mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { abortable, backoffMs, MusterError, withTimeout } from '@muster/core';
-import type { Clock, ClockAndLog } from '@muster/core';
+import { backoffMs } from '@muster/core/runtime/backoff';
+import type { Clock } from '@muster/core/runtime/clock';
+import { MusterError } from '@muster/core/runtime/errors';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { abortable } from '@muster/core/runtime/signals';
+import { withTimeout } from '@muster/core/runtime/timeout';
 import { maxSocketPathBytes } from '@muster/host';
 import { etcdClientSocketName, etcdSocketNames, isEtcdHealthy, spawnEtcd } from './etcd-child.ts';
 import type { EtcdChild } from './etcd-child.ts';

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { httpRequestOnce } from '@muster/client';
-import type { Log } from '@muster/core';
+import type { Log } from '@muster/core/runtime/log';
 import { startProgram } from '@muster/systemd';
 
 /**

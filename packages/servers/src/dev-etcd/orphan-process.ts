@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
-import { succeeds, tryOrNull } from '@muster/core';
-import type { ClockAndLog } from '@muster/core';
+import { succeeds, tryOrNull } from '@muster/core/runtime/errors';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 
 /** Returns the pids of the etcd processes that have this working directory. */
 export function etcdProcessesIn(directory: string): number[] {

@@ -1,9 +1,10 @@
 import { readFile, statfs } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
-import { Listeners, version } from '@muster/core';
-import type { Unsubscribe } from '@muster/core';
-import type { EtcdMemberHealth, ExtraServerHealth, ServerHealth } from '@muster/core/recovery';
+import type { EtcdMemberHealth, ExtraServerHealth, ServerHealth } from '@muster/core/recovery/server-health';
+import type { Unsubscribe } from '@muster/core/runtime/clock';
+import { Listeners } from '@muster/core/runtime/listeners';
+import { version } from '@muster/core/runtime/version';
 import { serviceUrl, tlsPaths } from '@muster/host';
 import type { EtcdAdmin } from '@muster/registry';
 import { certificateExpiryOf } from '@muster/trust';

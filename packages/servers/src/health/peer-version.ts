@@ -1,6 +1,6 @@
 import { httpRequestOnce } from '@muster/client';
 import type { TlsMaterial } from '@muster/control/common/peers';
-import { parseRecord } from '@muster/core';
+import { parseRecord } from '@muster/core/text/json-fields';
 
 /**
  * Fetches an etcd's version from its peer port, which responds even before etcd has a quorum.

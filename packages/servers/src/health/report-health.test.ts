@@ -1,4 +1,4 @@
-import type { ServerHealth } from '@muster/core/recovery';
+import type { ServerHealth } from '@muster/core/recovery/server-health';
 import { MemoryStore } from '@muster/registry';
 import { healthOf, mebi, wellMember } from '../../../core/src/testing/servers.ts';
 import { RosterStore } from '../../../registry/src/members/roster.ts';

@@ -1,5 +1,5 @@
-import { isDatabaseFull, isDiskLow } from '@muster/core/recovery';
-import type { ServerHealth } from '@muster/core/recovery';
+import { isDatabaseFull, isDiskLow } from '@muster/core/recovery/server-health';
+import type { ServerHealth } from '@muster/core/recovery/server-health';
 import type { EtcdAdmin, Store } from '@muster/registry';
 
 interface Admin {

@@ -1,4 +1,4 @@
-import type { ServerSurvey } from '@muster/core/recovery';
+import type { ServerSurvey } from '@muster/core/recovery/servers';
 import { seenServer, silentMember } from '../../../core/src/testing/servers.ts';
 import { VirtualClock } from '../../../core/src/testing/virtual-clock.ts';
 import { ServerStatusCache } from './server-status-cache.ts';

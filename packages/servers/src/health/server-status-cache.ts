@@ -1,8 +1,8 @@
 import type { ServerHealthSource } from '@muster/control/common/context';
-import { withTimeout } from '@muster/core';
-import type { Clock } from '@muster/core';
-import { isMemberDownOrCutOff } from '@muster/core/recovery';
-import type { ServerSurvey } from '@muster/core/recovery';
+import { isMemberDownOrCutOff } from '@muster/core/recovery/servers';
+import type { ServerSurvey } from '@muster/core/recovery/servers';
+import type { Clock } from '@muster/core/runtime/clock';
+import { withTimeout } from '@muster/core/runtime/timeout';
 
 /** How long a survey is cached. Servers refresh it every 10 s, and other machines on demand. */
 const maxAgeMs = 20_000;

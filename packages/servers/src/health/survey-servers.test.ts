@@ -1,4 +1,4 @@
-import type { ServerHealth } from '@muster/core/recovery';
+import type { ServerHealth } from '@muster/core/recovery/server-health';
 import { MemoryStore } from '@muster/registry';
 import type { PolledEtcdMember } from '@muster/registry';
 import { healthOf, seenServer, silentMember } from '../../../core/src/testing/servers.ts';

@@ -1,12 +1,8 @@
-import { StoreUnavailableError } from '@muster/core';
-import { serverInMaintenance } from '@muster/core/recovery';
-import type {
-  LocalEtcdReport,
-  SurveyedEtcdMember,
-  SurveyedServer,
-  ServerHealth,
-  ServerSurvey,
-} from '@muster/core/recovery';
+import type { LocalEtcdReport } from '@muster/core/recovery/notice';
+import { serverInMaintenance } from '@muster/core/recovery/server-health';
+import type { ServerHealth } from '@muster/core/recovery/server-health';
+import type { SurveyedEtcdMember, SurveyedServer, ServerSurvey } from '@muster/core/recovery/servers';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import type { PolledEtcdMember, EtcdAdmin, Roster } from '@muster/registry';
 
 type DirectReport = Pick<LocalEtcdReport, 'health' | 'isCallerRevoked'>;

@@ -1,6 +1,6 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { parseRecord } from '@muster/core';
+import { parseRecord } from '@muster/core/text/json-fields';
 import { readFileIfPresent, writeFileAtomically } from '@muster/host';
 import type { Roster } from '@muster/registry';
 import {

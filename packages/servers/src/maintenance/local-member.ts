@@ -1,8 +1,8 @@
 import { rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { messageOf } from '@muster/core';
-import type { Clock } from '@muster/core';
-import type { DueEtcdMaintenance } from '@muster/core/recovery';
+import type { DueEtcdMaintenance } from '@muster/core/recovery/server-health';
+import type { Clock } from '@muster/core/runtime/clock';
+import { messageOf } from '@muster/core/runtime/errors';
 import type { EtcdAdmin, MemberStatus } from '@muster/registry';
 import { etcdUpgradeAdvice, minorVersionOf } from '../members/etcd-version.ts';
 import { EtcdEnvFile } from './etcd-env-file.ts';

@@ -1,5 +1,6 @@
-import { ReconcileLoop, warnOnce } from '@muster/core';
-import type { EtcdMaintenanceDecision } from '@muster/core/recovery';
+import { warnOnce } from '@muster/core/runtime/log';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
+import type { EtcdMaintenanceDecision } from '@muster/core/status/maintenance-turn';
 import { QuotaAlarmRecovery } from './quota-alarm-recovery.ts';
 import type { QuotaRecoveryOptions } from './quota-alarm-recovery.ts';
 import { LocalEtcdMember } from './local-member.ts';

@@ -1,7 +1,8 @@
 // needs: etcd packaged-etcd
 // suite: nightly
-import { StoreFullError } from '@muster/core';
-import type { Assignment, ClusterView } from '@muster/core';
+import type { ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { Assignment } from '@muster/core/model/assignment';
+import { StoreFullError } from '@muster/core/runtime/errors';
 import { EtcdMaintenance } from '../../../registry/src/members/etcd-maintenance.ts';
 import { get, prefixRange, put, remove } from '../../../registry/src/store/store.ts';
 import { measureHealth } from '../health/local-server-health.ts';

@@ -1,6 +1,7 @@
-import { messageOf } from '@muster/core';
-import type { Revision } from '@muster/core';
-import { isDatabaseFull, etcdPauseWarning } from '@muster/core/recovery';
+import type { Revision } from '@muster/core/model/unit';
+import { isDatabaseFull } from '@muster/core/recovery/server-health';
+import { messageOf } from '@muster/core/runtime/errors';
+import { etcdPauseWarning } from '@muster/core/status/maintenance-turn';
 import type { MemberStatus } from '@muster/registry';
 import type { MaintenanceTurnOptions } from './turns.ts';
 

@@ -1,13 +1,10 @@
-import { StoreUnavailableError } from '@muster/core';
-import type { ClockAndLog, ClusterSnapshot, ClusterView } from '@muster/core';
-import { evaluateMaintenanceTurn, planEtcdMaintenance } from '@muster/core/recovery';
-import type {
-  DueEtcdMaintenance,
-  EtcdMaintenanceDecision,
-  EtcdMaintenanceInput,
-  EtcdMaintenanceLock,
-  ServerSurvey,
-} from '@muster/core/recovery';
+import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { DueEtcdMaintenance, EtcdMaintenanceLock } from '@muster/core/recovery/server-health';
+import type { ServerSurvey } from '@muster/core/recovery/servers';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { evaluateMaintenanceTurn, planEtcdMaintenance } from '@muster/core/status/maintenance-turn';
+import type { EtcdMaintenanceDecision, EtcdMaintenanceInput } from '@muster/core/status/maintenance-turn';
 import type { EtcdAdmin, MemberStatus, Roster } from '@muster/registry';
 import type { LocalEtcdMember } from './local-member.ts';
 

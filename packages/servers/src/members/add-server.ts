@@ -1,4 +1,4 @@
-import { ConflictError } from '@muster/core';
+import { ConflictError } from '@muster/core/runtime/errors';
 import type { Server } from '@muster/registry';
 import { maxVoters } from './plan-members.ts';
 

@@ -1,6 +1,6 @@
 import { createApiClient } from '@muster/client';
-import { messageOf } from '@muster/core';
-import type { ClockAndLog } from '@muster/core';
+import { messageOf } from '@muster/core/runtime/errors';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import { ports, readApiTls, serviceUrl, tlsPaths } from '@muster/host';
 import { serverName } from '@muster/trust';
 

@@ -1,7 +1,7 @@
 import type { EtcdAccessHooks } from '@muster/control/common/cluster-access';
 import { RequestError } from '@muster/control/common/errors';
-import { ConflictError } from '@muster/core';
-import type { UnitRegistry } from '@muster/core';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import { ConflictError } from '@muster/core/runtime/errors';
 import type { Membership } from '@muster/host';
 import type { EtcdAdmin } from '@muster/registry';
 import { addServerToRoster, alreadyServerError } from './add-server.ts';

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import { getOrCreate } from '@muster/core';
-import { serverInMaintenance } from '@muster/core/recovery';
+import { serverInMaintenance } from '@muster/core/recovery/server-health';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { Roster, Server } from '@muster/registry';
 import type { MemberContext } from './member-context.ts';
 import { findEtcdMember, planMemberChange, resetStaleServerReadiness } from './plan-members.ts';

@@ -1,4 +1,4 @@
-import type { ClockAndLog } from '@muster/core';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import type { Membership } from '@muster/host';
 import type { EtcdAdmin, Registry } from '@muster/registry';
 

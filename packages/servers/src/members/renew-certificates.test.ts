@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { renewCertificate } from '@muster/client';
-import type { MachineRole } from '@muster/core';
+import type { MachineRole } from '@muster/core/model/access';
 import {
   certificateStartOf,
   createAuthorities,

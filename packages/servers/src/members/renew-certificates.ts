@@ -1,8 +1,9 @@
 import { createReadStream } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { renewCertificate } from '@muster/client';
-import { ConflictError, tryOrNull } from '@muster/core';
-import type { AccessRegistry, CaKeyPair } from '@muster/core';
+import type { AccessRegistry } from '@muster/core/interfaces/access';
+import type { CaKeyPair } from '@muster/core/model/access';
+import { ConflictError, tryOrNull } from '@muster/core/runtime/errors';
 import { readApiTls, tlsPaths, writeFileAtomically } from '@muster/host';
 import type { Membership } from '@muster/host';
 import {

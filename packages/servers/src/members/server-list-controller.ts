@@ -1,4 +1,5 @@
-import { ReconcileLoop, warnOnce } from '@muster/core';
+import { warnOnce } from '@muster/core/runtime/log';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import { isPermissionDenied } from '@muster/registry';
 import type { Roster, Watch } from '@muster/registry';
 import { processLeaveRequests } from './departures.ts';

@@ -1,4 +1,4 @@
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
 import { ports, readFileIfPresent } from '@muster/host';
 import { runProgram } from '@muster/systemd';
 

@@ -1,4 +1,4 @@
-import type { Revision } from '@muster/core';
+import type { Revision } from '@muster/core/model/unit';
 import type { EtcdAdmin, Registry } from '@muster/registry';
 import { etcdUserOf } from '@muster/trust';
 

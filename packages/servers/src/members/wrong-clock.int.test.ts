@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createApiClient } from '@muster/client';
-import type { Authorities } from '@muster/core';
+import type { Authorities } from '@muster/core/model/access';
 import { openEtcdAdmin, openRegistryOn } from '@muster/registry';
 import {
   createAuthorities,

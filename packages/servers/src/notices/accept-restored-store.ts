@@ -1,5 +1,5 @@
-import type { EtcdIdentityRecord } from '@muster/core';
-import type { RestoreIdentity } from '@muster/core/recovery';
+import type { EtcdIdentityRecord } from '@muster/core/interfaces/local-state';
+import type { RestoreIdentity } from '@muster/core/recovery/notice';
 import { EtcdIdentityFile } from '@muster/host';
 import { lastActedOnRevision } from '@muster/registry';
 

@@ -5,14 +5,14 @@ import type { PeerCertificate } from 'node:tls';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { TlsMaterial } from '@muster/control/common/peers';
-import { forEachLimited, generationFromSerial, linkSignals, parseRecord } from '@muster/core';
-import type { JsonFields, MachineRole } from '@muster/core';
-import { restoreNoticeOutcomes } from '@muster/core/recovery';
-import type {
-  RestoreNoticeOutcome,
-  SignedRestoreNotice,
-  LocalEtcdReport,
-} from '@muster/core/recovery';
+import { generationFromSerial } from '@muster/core/model/access';
+import type { MachineRole } from '@muster/core/model/access';
+import { restoreNoticeOutcomes } from '@muster/core/recovery/notice';
+import type { RestoreNoticeOutcome, SignedRestoreNotice, LocalEtcdReport } from '@muster/core/recovery/notice';
+import { forEachLimited } from '@muster/core/runtime/concurrency';
+import { linkSignals } from '@muster/core/runtime/signals';
+import { parseRecord } from '@muster/core/text/json-fields';
+import type { JsonFields } from '@muster/core/text/json-fields';
 import { parseServerHealth } from '@muster/registry';
 import { sharedMachineTlsName, serverUrl } from '@muster/trust';
 import { readMachineAddresses } from './known-machines.ts';

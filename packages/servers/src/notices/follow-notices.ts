@@ -1,12 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
-import { Mutex } from '@muster/core';
-import type { EtcdIdentityRecord } from '@muster/core';
-import { isSameRestore, evaluateRestoreNotice } from '@muster/core/recovery';
-import type {
-  NoticeReceiverState,
-  RestoreNoticeOutcome,
-  EtcdAvailability,
-} from '@muster/core/recovery';
+import type { EtcdIdentityRecord } from '@muster/core/interfaces/local-state';
+import { isSameRestore, evaluateRestoreNotice } from '@muster/core/recovery/notice';
+import type { NoticeReceiverState, RestoreNoticeOutcome, EtcdAvailability } from '@muster/core/recovery/notice';
+import { Mutex } from '@muster/core/runtime/concurrency';
 import { readMembership, writeMembership } from '@muster/host';
 import type { EtcdIdentityFile } from '@muster/host';
 import { lastActedOnRevision } from '@muster/registry';

@@ -2,10 +2,13 @@ import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { MachineInOutage } from '@muster/control/common/peers';
-import { isMachineRole } from '@muster/core';
-import type { AccessRegistry, Identity, JsonFields, Machine } from '@muster/core';
-import { quorumStatusOf } from '@muster/core/recovery';
-import type { ServerSurvey } from '@muster/core/recovery';
+import type { AccessRegistry } from '@muster/core/interfaces/access';
+import { isMachineRole } from '@muster/core/model/access';
+import type { Identity } from '@muster/core/model/access';
+import type { Machine } from '@muster/core/model/machine';
+import { quorumStatusOf } from '@muster/core/recovery/servers';
+import type { ServerSurvey } from '@muster/core/recovery/servers';
+import type { JsonFields } from '@muster/core/text/json-fields';
 import { certificateHostOfUrl, serviceUrl, recordFile } from '@muster/host';
 import type { StateFile } from '@muster/host';
 

@@ -1,4 +1,4 @@
-import { linkSignals, untilAborted } from '@muster/core';
+import { linkSignals, untilAborted } from '@muster/core/runtime/signals';
 
 /**
  * Whether the cluster accepts this machine. It refuses a machine if another one with the same

@@ -1,7 +1,7 @@
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { JsonFields } from '@muster/core';
-import type { RestoreNotice, SignedRestoreNotice } from '@muster/core/recovery';
+import type { RestoreNotice, SignedRestoreNotice } from '@muster/core/recovery/notice';
+import type { JsonFields } from '@muster/core/text/json-fields';
 import { tlsPaths, recordFile } from '@muster/host';
 import type { StateFile } from '@muster/host';
 import { verifyRestoreNotice } from './signed-notice.ts';

@@ -1,5 +1,5 @@
-import type { Identity } from '@muster/core';
-import type { RestoreNoticeOutcome } from '@muster/core/recovery';
+import type { Identity } from '@muster/core/model/access';
+import type { RestoreNoticeOutcome } from '@muster/core/recovery/notice';
 import { VirtualClock } from '../../../core/src/testing/virtual-clock.ts';
 import { answerOf, noticeNumber } from '../testing/machine-answers.ts';
 import type { VerifiedEtcdReport } from './ask-machines.ts';

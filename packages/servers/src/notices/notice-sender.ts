@@ -1,7 +1,10 @@
-import type { Clock, Identity } from '@muster/core';
-import { forEachLimited, isRevoked } from '@muster/core';
-import { isSameRestore } from '@muster/core/recovery';
-import type { RestoreNotice, RestoreNoticeOutcome, UnrestoredMachine } from '@muster/core/recovery';
+import { isRevoked } from '@muster/core/model/access';
+import type { Identity } from '@muster/core/model/access';
+import { isSameRestore } from '@muster/core/recovery/notice';
+import type { RestoreNotice, RestoreNoticeOutcome } from '@muster/core/recovery/notice';
+import type { UnrestoredMachine } from '@muster/core/recovery/server-health';
+import type { Clock } from '@muster/core/runtime/clock';
+import { forEachLimited } from '@muster/core/runtime/concurrency';
 import { maxConcurrentCalls } from './ask-machines.ts';
 import type { VerifiedEtcdReport } from './ask-machines.ts';
 import { isEquivalentNotice } from './follow-notices.ts';

@@ -3,7 +3,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createApiClient } from '@muster/client';
-import type { RestoreNotice } from '@muster/core/recovery';
+import type { RestoreNotice } from '@muster/core/recovery/notice';
 import { sharedMachineTlsName, createKey, serverUrl } from '@muster/trust';
 import { encodeIdentity } from '../../../registry/src/records/access-codec.ts';
 import { encodeRestore } from '../../../registry/src/records/restore-codec.ts';

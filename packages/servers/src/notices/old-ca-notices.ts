@@ -1,8 +1,9 @@
 import { join } from 'node:path';
 import type { TlsMaterial } from '@muster/control/common/peers';
-import { forEachLimited } from '@muster/core';
-import type { Identity, JsonFields } from '@muster/core';
-import type { SignedRestoreNotice } from '@muster/core/recovery';
+import type { Identity } from '@muster/core/model/access';
+import type { SignedRestoreNotice } from '@muster/core/recovery/notice';
+import { forEachLimited } from '@muster/core/runtime/concurrency';
+import type { JsonFields } from '@muster/core/text/json-fields';
 import { recordFile } from '@muster/host';
 import type { StateFile } from '@muster/host';
 import { maxConcurrentCalls, sendRestoreNotice } from './ask-machines.ts';

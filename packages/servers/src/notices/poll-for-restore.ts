@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { recordFile } from '@muster/host';
-import { isSameRestore } from '@muster/core/recovery';
-import type { RestoreIdentity } from '@muster/core/recovery';
+import { isSameRestore } from '@muster/core/recovery/notice';
+import type { RestoreIdentity } from '@muster/core/recovery/notice';
 import type { StateFile } from '@muster/host';
 import { fetchEtcdReport, maxConcurrentCalls } from './ask-machines.ts';
 import type { MachineCallOptions, VerifiedEtcdReport } from './ask-machines.ts';

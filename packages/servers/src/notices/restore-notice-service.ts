@@ -1,13 +1,10 @@
 import type { LocalEtcdStatusApi } from '@muster/control/common/context';
-import { InvalidInputError, ReconcileLoop, warnOnce, withTimeout } from '@muster/core';
-import type { IdentityView } from '@muster/core';
-import type {
-  EtcdLogPosition,
-  RestoreNoticeOutcome,
-  SignedRestoreNotice,
-  LocalEtcdReport,
-  EtcdAvailability,
-} from '@muster/core/recovery';
+import type { IdentityView } from '@muster/core/interfaces/access';
+import type { EtcdLogPosition, RestoreNoticeOutcome, SignedRestoreNotice, LocalEtcdReport, EtcdAvailability } from '@muster/core/recovery/notice';
+import { InvalidInputError } from '@muster/core/runtime/errors';
+import { warnOnce } from '@muster/core/runtime/log';
+import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
+import { withTimeout } from '@muster/core/runtime/timeout';
 import { readApiTls, systemctl, tlsPaths, serviceUrl } from '@muster/host';
 import type { EtcdIdentityFile } from '@muster/host';
 import { hostOfEndpoint } from '@muster/registry';

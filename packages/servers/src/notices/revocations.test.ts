@@ -1,6 +1,6 @@
-import { parseRecord } from '@muster/core';
-import type { IdentityView } from '@muster/core';
-import type { Restore } from '@muster/core/recovery';
+import type { IdentityView } from '@muster/core/interfaces/access';
+import type { Restore } from '@muster/core/recovery/restore';
+import { parseRecord } from '@muster/core/text/json-fields';
 import { readRevocations } from './revocation-file.ts';
 import { oldMachines } from './server-rounds.ts';
 

@@ -1,6 +1,8 @@
-import type { IdentityView, Machine } from '@muster/core';
-import { isRestorePending } from '@muster/core/recovery';
-import type { RestoreNotice, Restore } from '@muster/core/recovery';
+import type { IdentityView } from '@muster/core/interfaces/access';
+import type { Machine } from '@muster/core/model/machine';
+import type { RestoreNotice } from '@muster/core/recovery/notice';
+import { isRestorePending } from '@muster/core/recovery/restore';
+import type { Restore } from '@muster/core/recovery/restore';
 import { readApiTls, tlsPaths } from '@muster/host';
 import type { LocalServerHealth } from '../health/local-server-health.ts';
 import type { MemberContext } from '../members/member-context.ts';

@@ -1,7 +1,7 @@
 import { sign, verify, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
-import { parseRecord } from '@muster/core';
-import type { RestoreNotice, SignedRestoreNotice } from '@muster/core/recovery';
+import type { RestoreNotice, SignedRestoreNotice } from '@muster/core/recovery/notice';
+import { parseRecord } from '@muster/core/text/json-fields';
 
 /** Is prepended before signing, so that a notice can never be mistaken for a DER certificate. */
 const prefix = 'muster notice 1\n';

@@ -1,5 +1,5 @@
-import type { Clock } from '@muster/core';
-import type { EtcdAvailability } from '@muster/core/recovery';
+import type { EtcdAvailability } from '@muster/core/recovery/notice';
+import type { Clock } from '@muster/core/runtime/clock';
 
 /** How long etcd counts as working after its last response. Responses normally come every 2 s. */
 export const etcdLivenessWindowMs = 5000;

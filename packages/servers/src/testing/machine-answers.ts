@@ -1,4 +1,4 @@
-import type { RestoreNotice } from '@muster/core/recovery';
+import type { RestoreNotice } from '@muster/core/recovery/notice';
 import type { VerifiedEtcdReport } from '../notices/ask-machines.ts';
 import type { VerifiedNotice } from '../notices/notice-files.ts';
 

@@ -6,9 +6,11 @@ import { appendFile, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/pro
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { messageOf } from '@muster/core';
-import type { ClusterView, Log } from '@muster/core';
-import type { DueEtcdMaintenance, ServerSurvey } from '@muster/core/recovery';
+import type { ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { DueEtcdMaintenance } from '@muster/core/recovery/server-health';
+import type { ServerSurvey } from '@muster/core/recovery/servers';
+import { messageOf } from '@muster/core/runtime/errors';
+import type { Log } from '@muster/core/runtime/log';
 import { hostOfEndpoint, openEtcdAdmin, openRegistryOn } from '@muster/registry';
 import type {
   PolledEtcdMember,

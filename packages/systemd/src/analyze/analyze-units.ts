@@ -1,20 +1,15 @@
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import {
-  checkUnitFile,
-  checkUnitName,
-  groupBy,
-  optionsWithLineNumbers,
-  mayBeQuadlet,
-  tryParseUnitFile,
-  parseUnitName,
-  readSystemdFindings,
-  templateOf,
-  replaceQuadletNames,
-} from '@muster/core';
-import type { SystemdFinding } from '@muster/core';
-import { hostPathsInUnitFile } from '@muster/core/files';
+import { hostPathsInUnitFile } from '@muster/core/files/host-paths';
+import { checkUnitFile } from '@muster/core/lint/check-unit-file';
+import { replaceQuadletNames } from '@muster/core/quadlet/generator';
+import { mayBeQuadlet } from '@muster/core/quadlet/stored-text';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { optionsWithLineNumbers, tryParseUnitFile } from '@muster/core/unit-file/parser';
+import { readSystemdFindings } from '@muster/core/unit-file/systemd-findings';
+import type { SystemdFinding } from '@muster/core/unit-file/systemd-findings';
+import { checkUnitName, parseUnitName, templateOf } from '@muster/core/unit-file/unit-name';
 import { runProgram } from '../programs/run-program.ts';
 
 export interface AnalyzeOptions {

@@ -1,5 +1,7 @@
 import { createHash } from 'node:crypto';
-import type { Log, SystemdFinding, UnitLinter } from '@muster/core';
+import type { UnitLinter } from '@muster/core/interfaces/unit-linter';
+import type { Log } from '@muster/core/runtime/log';
+import type { SystemdFinding } from '@muster/core/unit-file/systemd-findings';
 import { analyzeUnits, lintCacheKey, removeStaleLintDirectories } from './analyze-units.ts';
 import type { AnalyzeOptions } from './analyze-units.ts';
 

@@ -4,14 +4,12 @@ import { join } from 'node:path';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import type { Socket } from 'node:net';
-import {
-  parseUnitFile,
-  serializeUnitFile,
-  SystemdRefusedError,
-  SystemdUnavailableError,
-  withTimeout,
-} from '@muster/core';
-import type { ClockAndLog, ProbeRequest, ProcessExit } from '@muster/core';
+import type { ProbeRequest } from '@muster/core/interfaces/prober';
+import type { ProcessExit } from '@muster/core/model/exit-status';
+import { SystemdRefusedError, SystemdUnavailableError } from '@muster/core/runtime/errors';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { withTimeout } from '@muster/core/runtime/timeout';
+import { parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import { asString } from '../dbus/dbus-values.ts';
 import { jobRemovedMatchRule, ManagerCalls } from '../dbus/manager-calls.ts';
 import { healthCheckUnitPrefix } from '../dbus/unit-names.ts';

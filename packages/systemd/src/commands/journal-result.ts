@@ -1,5 +1,7 @@
-import { processExitKinds, parseRecord } from '@muster/core';
-import type { ProcessExit, InvocationResult } from '@muster/core';
+import type { InvocationResult } from '@muster/core/interfaces/systemd';
+import { processExitKinds } from '@muster/core/model/exit-status';
+import type { ProcessExit } from '@muster/core/model/exit-status';
+import { parseRecord } from '@muster/core/text/json-fields';
 import type { ManagerContext } from '../files/locations.ts';
 import { runProgram } from '../programs/run-program.ts';
 

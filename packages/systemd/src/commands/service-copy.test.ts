@@ -1,4 +1,4 @@
-import { parseUnitFile } from '@muster/core';
+import { parseUnitFile } from '@muster/core/unit-file/parser';
 import { derivedServiceName, deriveService } from './service-copy.ts';
 
 function linesOfCopy(unit: string, ...lines: string[]): string[] {

@@ -1,6 +1,7 @@
-import { isSystemdTrue, lastOption, parseUnitName } from '@muster/core';
-import type { UnitFile, UnitOption } from '@muster/core';
-import { expandNameSpecifiers } from '@muster/core/files';
+import { expandNameSpecifiers } from '@muster/core/files/paths';
+import { isSystemdTrue, lastOption } from '@muster/core/unit-file/parser';
+import type { UnitFile, UnitOption } from '@muster/core/unit-file/parser';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 
 /** A service from which a temporary one is derived, with the user and slice it really has. */
 export interface OriginalService {

@@ -1,4 +1,4 @@
-import type { CheckpointStore, UnitCheckpoint } from '@muster/core';
+import type { CheckpointStore, UnitCheckpoint } from '@muster/core/interfaces/local-state';
 
 export const bootId = '11111111-1111-1111-1111-111111111111';
 

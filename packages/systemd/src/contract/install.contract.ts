@@ -1,4 +1,4 @@
-import type { Systemd } from '@muster/core';
+import type { Systemd } from '@muster/core/interfaces/systemd';
 import { observe, sha1 } from './observe.ts';
 import { sleeper } from './systemd.contract.ts';
 import type { SystemdContract } from './systemd.contract.ts';

@@ -1,4 +1,4 @@
-import type { Systemd } from '@muster/core';
+import type { Systemd } from '@muster/core/interfaces/systemd';
 import { eventually } from '../testing/fixture.ts';
 import { observe } from './observe.ts';
 import { service, sleeper } from './systemd.contract.ts';

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { JobEnd, LoadedUnit, Systemd } from '@muster/core';
+import type { JobEnd, LoadedUnit, Systemd } from '@muster/core/interfaces/systemd';
 import { eventually } from '../testing/fixture.ts';
 
 export const sha1 = (text: string): string => createHash('sha1').update(text).digest('hex');

@@ -1,4 +1,5 @@
-import type { Clock, Systemd, InvocationResult } from '@muster/core';
+import type { Systemd, InvocationResult } from '@muster/core/interfaces/systemd';
+import type { Clock } from '@muster/core/runtime/clock';
 import { eventually } from '../testing/fixture.ts';
 import type { UnitDetails } from '../testing/unit-details.ts';
 import { observe, sha1 } from './observe.ts';

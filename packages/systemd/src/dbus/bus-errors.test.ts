@@ -1,4 +1,4 @@
-import { SystemdRefusedError, SystemdUnavailableError } from '@muster/core';
+import { SystemdRefusedError, SystemdUnavailableError } from '@muster/core/runtime/errors';
 import { isNoSuchUnit, translateBusError } from './bus-errors.ts';
 
 test.each([

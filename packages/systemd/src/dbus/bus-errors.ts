@@ -1,4 +1,4 @@
-import { SystemdRefusedError, SystemdUnavailableError } from '@muster/core';
+import { SystemdRefusedError, SystemdUnavailableError } from '@muster/core/runtime/errors';
 
 /** D-Bus errors that mean that a call got no response. It may or may not have been carried out. */
 const unavailable = new Set(

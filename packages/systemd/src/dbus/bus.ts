@@ -1,5 +1,7 @@
-import type { CallMetricsObserver, ClockAndLog } from '@muster/core';
-import { SystemdRefusedError, SystemdUnavailableError, backoffMs } from '@muster/core';
+import { backoffMs } from '@muster/core/runtime/backoff';
+import type { CallMetricsObserver } from '@muster/core/runtime/call-observer';
+import { SystemdRefusedError, SystemdUnavailableError } from '@muster/core/runtime/errors';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import { BusConnection, minCallLimitMs } from './connection.ts';
 import type { BusCall, ConnectionOptions } from './connection.ts';
 

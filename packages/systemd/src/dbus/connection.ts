@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events';
 import { Socket } from 'node:net';
 import { inspect } from 'node:util';
 import { isNativeError } from 'node:util/types';
-import { SystemdUnavailableError } from '@muster/core';
+import { SystemdUnavailableError } from '@muster/core/runtime/errors';
 import { DBusError, Message, MessageFlag, MessageType, Variant, sessionBus } from 'dbus-next';
 import type { MessageBus } from 'dbus-next';
 import { translateBusError } from './bus-errors.ts';

@@ -1,4 +1,4 @@
-import { SystemdUnavailableError } from '@muster/core';
+import { SystemdUnavailableError } from '@muster/core/runtime/errors';
 
 /** Checks that a D-Bus value is an array. A wrong type is treated as systemd being unavailable. */
 export function asArray(value: unknown): readonly unknown[] {

@@ -1,4 +1,4 @@
-import { Semaphore } from '@muster/core';
+import { Semaphore } from '@muster/core/runtime/semaphore';
 import { ReconnectingBus } from './bus.ts';
 import type { BusOptions } from './bus.ts';
 import { unitObjectPath } from './unit-names.ts';

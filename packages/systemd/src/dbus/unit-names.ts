@@ -1,4 +1,4 @@
-import { parseUnitName } from '@muster/core';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 
 /** The name prefix of the oneshot services that run the commands of health checks. */
 export const healthCheckUnitPrefix = 'muster-check-';

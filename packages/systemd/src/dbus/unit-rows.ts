@@ -1,4 +1,4 @@
-import type { LoadedUnit } from '@muster/core';
+import type { LoadedUnit } from '@muster/core/interfaces/systemd';
 import DBusBuffer from 'dbus-next/lib/dbus-buffer.js';
 import { asArray, asString } from './dbus-values.ts';
 

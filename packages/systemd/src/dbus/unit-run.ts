@@ -1,4 +1,5 @@
-import type { ProcessExit, InvocationResult } from '@muster/core';
+import type { InvocationResult } from '@muster/core/interfaces/systemd';
+import type { ProcessExit } from '@muster/core/model/exit-status';
 import { asArray, asString } from './dbus-values.ts';
 import { busInterfaceWithResult } from './unit-names.ts';
 

@@ -1,5 +1,9 @@
-import { ImagePullError, neededImages, parseUnitFile } from '@muster/core';
-import type { Clock, ContainerRuntime, QuadletSource, RunningContainer } from '@muster/core';
+import type { ContainerRuntime, QuadletSource } from '@muster/core/interfaces/containers';
+import type { RunningContainer } from '@muster/core/model/unit-state';
+import { neededImages } from '@muster/core/quadlet/images';
+import type { Clock } from '@muster/core/runtime/clock';
+import { ImagePullError } from '@muster/core/runtime/errors';
+import { parseUnitFile } from '@muster/core/unit-file/parser';
 
 /** A podman in memory. Its containers run until they are stopped. */
 export class FakeContainers implements ContainerRuntime {

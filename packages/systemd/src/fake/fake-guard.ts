@@ -1,5 +1,7 @@
-import { SystemdUnavailableError, earlierDeadlines } from '@muster/core';
-import type { Clock, LeaseDeadlines } from '@muster/core';
+import { earlierDeadlines } from '@muster/core/model/lease-term';
+import type { LeaseDeadlines } from '@muster/core/model/lease-term';
+import type { Clock } from '@muster/core/runtime/clock';
+import { SystemdUnavailableError } from '@muster/core/runtime/errors';
 import { isLeaseBound } from '../files/lease-binding.ts';
 import type { FakeUnit } from './fake-unit.ts';
 import type { FakeUnits } from './fake-units.ts';

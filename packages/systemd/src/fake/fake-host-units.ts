@@ -1,4 +1,5 @@
-import { HostUnitError, templateOf } from '@muster/core';
+import { HostUnitError } from '@muster/core/runtime/errors';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 
 /** The units of the host, which muster must not touch. */
 export class FakeHostUnits extends Map<string, 'fragment' | 'mask'> {

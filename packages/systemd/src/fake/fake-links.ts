@@ -1,5 +1,6 @@
-import { parseUnitFile, readInstallSection } from '@muster/core';
-import type { InstallLink } from '@muster/core';
+import { readInstallSection } from '@muster/core/unit-file/install-section';
+import type { InstallLink } from '@muster/core/unit-file/install-section';
+import { parseUnitFile } from '@muster/core/unit-file/parser';
 import type { LinkedUnits } from './fake-unit.ts';
 
 const machine = { hostname: 'fake.example', machineId: 'fa6e0000000000000000000000000000' };

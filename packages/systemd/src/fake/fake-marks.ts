@@ -1,5 +1,7 @@
-import { skippedStartResult, unitFactsOf, isOnceJobDone } from '@muster/core';
-import type { JobRunMark, JobRunStage } from '@muster/core';
+import { skippedStartResult } from '@muster/core/interfaces/systemd';
+import { isOnceJobDone } from '@muster/core/model/job-run';
+import type { JobRunMark, JobRunStage } from '@muster/core/model/job-run';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 
 /** The marks of jobs with `Once=yes`, and what the lines in their unit files do with them. */
 export class FakeMarks {

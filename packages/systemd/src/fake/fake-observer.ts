@@ -1,4 +1,4 @@
-import type { JobEnd } from '@muster/core';
+import type { JobEnd } from '@muster/core/interfaces/systemd';
 
 /** A job that was requested from the fake. */
 export interface RequestedJob {

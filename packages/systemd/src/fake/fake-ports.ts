@@ -1,4 +1,4 @@
-import type { NumberMapStore, AutoPortFiles } from '@muster/core/routes';
+import type { NumberMapStore, AutoPortFiles } from '@muster/core/interfaces/unit-ports';
 
 /** The ports of a fake systemd. An active unit listens on the port that it has. */
 export class FakePorts implements AutoPortFiles {

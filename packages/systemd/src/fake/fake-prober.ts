@@ -1,5 +1,7 @@
-import { formatTimeSpan } from '@muster/core';
-import type { Clock, Probe, ProbeRequest, ProbeResult, Prober } from '@muster/core';
+import type { ProbeRequest, ProbeResult, Prober } from '@muster/core/interfaces/prober';
+import type { Probe } from '@muster/core/model/check-state';
+import type { Clock } from '@muster/core/runtime/clock';
+import { formatTimeSpan } from '@muster/core/text/time-span';
 import type { FakeSystemd } from './fake.ts';
 
 /** How a unit answers its probes. `void`: the machine cannot make them. */

@@ -1,4 +1,4 @@
-import type { SystemdTimers } from '@muster/core';
+import type { SystemdTimers } from '@muster/core/interfaces/systemd';
 
 /** These timers keep their stamps, and never trigger. */
 export function fakeTimers(): SystemdTimers {

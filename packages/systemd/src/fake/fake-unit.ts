@@ -1,4 +1,5 @@
-import type { JobEnd, ProcessExit, InvocationTimes, InvocationResult } from '@muster/core';
+import type { JobEnd, InvocationTimes, InvocationResult } from '@muster/core/interfaces/systemd';
+import type { ProcessExit } from '@muster/core/model/exit-status';
 import { busInterfaceWithResult } from '../dbus/unit-names.ts';
 
 export interface FakeUnit {

@@ -1,5 +1,8 @@
-import { skippedStartResult, parseUnitName } from '@muster/core';
-import type { Clock, JobEnd, LoadedUnit, ProcessExit } from '@muster/core';
+import { skippedStartResult } from '@muster/core/interfaces/systemd';
+import type { JobEnd, LoadedUnit } from '@muster/core/interfaces/systemd';
+import type { ProcessExit } from '@muster/core/model/exit-status';
+import type { Clock } from '@muster/core/runtime/clock';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import { FakeMarks } from './fake-marks.ts';
 import { newUnit, runOf } from './fake-unit.ts';
 import type { FakeJob, FakeUnit, LinkedUnits } from './fake-unit.ts';

@@ -1,5 +1,5 @@
-import { SystemdUnavailableError } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import { SystemdUnavailableError } from '@muster/core/runtime/errors';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { FakeSystemd } from './fake.ts';
 import { describeInstallContract } from '../contract/install.contract.ts';
 import { describeJobContract } from '../contract/job.contract.ts';

@@ -1,14 +1,11 @@
-import type {
-  Clock,
-  UnitFileWriteResult,
-  InstallLink,
-  JobEnd,
-  LeaseDeadlines,
-  Revision,
-} from '@muster/core';
-import type { LoadedUnit, JobRunMark, InvocationTimes, InvocationResult } from '@muster/core';
-import type { Systemd, Unsubscribe } from '@muster/core';
-import { SystemdUnavailableError, templateOf } from '@muster/core';
+import type { UnitFileWriteResult, JobEnd, LoadedUnit, InvocationTimes, InvocationResult, Systemd } from '@muster/core/interfaces/systemd';
+import type { JobRunMark } from '@muster/core/model/job-run';
+import type { LeaseDeadlines } from '@muster/core/model/lease-term';
+import type { Revision } from '@muster/core/model/unit';
+import type { Clock, Unsubscribe } from '@muster/core/runtime/clock';
+import { SystemdUnavailableError } from '@muster/core/runtime/errors';
+import type { InstallLink } from '@muster/core/unit-file/install-section';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import { isLeaseBound } from '../files/lease-binding.ts';
 import { FakeGuard } from './fake-guard.ts';
 import { FakeHostUnits } from './fake-host-units.ts';

@@ -1,4 +1,4 @@
-import type { CheckpointStore, UnitCheckpoint } from '@muster/core';
+import type { CheckpointStore, UnitCheckpoint } from '@muster/core/interfaces/local-state';
 
 /** Stores checkpoints in memory. Like /run, it outlives an agent but not a reboot. */
 export class MemoryCheckpointStore implements CheckpointStore {

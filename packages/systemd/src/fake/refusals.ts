@@ -1,4 +1,4 @@
-import { SystemdRefusedError } from '@muster/core';
+import { SystemdRefusedError } from '@muster/core/runtime/errors';
 
 export function noSuchUnit(name: string): never {
   throw new SystemdRefusedError(

@@ -1,13 +1,10 @@
 import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { templateOrName, tryParseUnitFile } from '@muster/core';
-import {
-  hasProjectPrefix,
-  unitOwnedDirectories,
-  projectNamePrefix,
-  projectServiceName,
-  readConfinedMark,
-} from '@muster/core/confinement';
+import { readConfinedMark } from '@muster/core/confinement/mark';
+import { hasProjectPrefix, projectNamePrefix, projectServiceName } from '@muster/core/confinement/ownership';
+import { unitOwnedDirectories } from '@muster/core/confinement/sandbox';
+import { tryParseUnitFile } from '@muster/core/unit-file/parser';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import { healthCheckUnitPrefix, execUnitNamePrefix } from '../dbus/unit-names.ts';
 import { readManagedUnitFile } from './unit-files.ts';
 

@@ -1,5 +1,6 @@
 import { lstatSync, readdirSync, readlinkSync, statSync } from 'node:fs';
-import { tryOrNull, templateOf } from '@muster/core';
+import { tryOrNull } from '@muster/core/runtime/errors';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 
 /** Returns the load path without muster's directory, which may appear there under another path. */
 export function hostUnitDirectories(

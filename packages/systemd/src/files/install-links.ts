@@ -10,8 +10,8 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { errorCodeOf } from '@muster/core';
-import type { InstallLink } from '@muster/core';
+import { errorCodeOf } from '@muster/core/runtime/errors';
+import type { InstallLink } from '@muster/core/unit-file/install-section';
 import { unlessMissing } from '../programs/system-errors.ts';
 import { replaceFile, withWriteErrorPath } from './replace-file.ts';
 

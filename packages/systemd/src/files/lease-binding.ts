@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
-import { unitFactsOf, parseUnitName } from '@muster/core';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 
 /** The unit that stops lease-bound units when this machine has lost its lease. See `LeaseGuard`. */
 export const leaseGuardUnitName = 'muster-lease.service';

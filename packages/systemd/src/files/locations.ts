@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { InvalidInputError, tryOrNull } from '@muster/core';
-import type { MachineSpecifiers } from '@muster/core';
+import { InvalidInputError, tryOrNull } from '@muster/core/runtime/errors';
+import type { MachineSpecifiers } from '@muster/core/unit-file/install-section';
 
 /** The system manager of the machine, or the user manager of a session. */
 export type ManagerKind = 'system' | 'user';

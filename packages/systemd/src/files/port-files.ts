@@ -2,8 +2,8 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:f
 import { readFile } from 'node:fs/promises';
 import { hash as digest } from 'node:crypto';
 import { dirname } from 'node:path';
-import { unitFactsOf } from '@muster/core';
-import type { AutoPortFiles } from '@muster/core/routes';
+import type { AutoPortFiles } from '@muster/core/interfaces/unit-ports';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 import { escapeSpecifiers } from './lease-binding.ts';
 import { replaceFile, withWriteErrorPath } from './replace-file.ts';
 

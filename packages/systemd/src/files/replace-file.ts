@@ -1,7 +1,7 @@
 import { linkSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { getSystemErrorMap } from 'node:util';
 import { isNativeError } from 'node:util/types';
-import { messageOf, MusterError, succeeds } from '@muster/core';
+import { messageOf, MusterError, succeeds } from '@muster/core/runtime/errors';
 
 /** muster could not write a file, for example because the file system is full or read-only. */
 export class CannotWriteError extends MusterError {

@@ -13,9 +13,11 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
-import { unitFactsOf, optionValues, parseUnitFile, jobRunStages } from '@muster/core';
-import type { JobRunMark, JobRunStage } from '@muster/core';
-import { readConfinedMark } from '@muster/core/confinement';
+import { readConfinedMark } from '@muster/core/confinement/mark';
+import { jobRunStages } from '@muster/core/model/job-run';
+import type { JobRunMark, JobRunStage } from '@muster/core/model/job-run';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
+import { optionValues, parseUnitFile } from '@muster/core/unit-file/parser';
 import { unlessMissing } from '../programs/system-errors.ts';
 import { escapeSpecifiers } from './lease-binding.ts';
 import { replaceFile, withWriteErrorPath } from './replace-file.ts';

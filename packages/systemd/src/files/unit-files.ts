@@ -11,14 +11,12 @@ import {
 } from 'node:fs';
 import type { Stats } from 'node:fs';
 import { join } from 'node:path';
-import {
-  readInstallSection,
-  findRefuseManual,
-  tryParseUnitFile,
-  UnitFileSyntaxError,
-  parseUnitFileOrError,
-} from '@muster/core';
-import type { UnitFileWriteResult, InstallLink, MachineSpecifiers } from '@muster/core';
+import type { UnitFileWriteResult } from '@muster/core/interfaces/systemd';
+import { UnitFileSyntaxError } from '@muster/core/runtime/errors';
+import { readInstallSection } from '@muster/core/unit-file/install-section';
+import type { InstallLink, MachineSpecifiers } from '@muster/core/unit-file/install-section';
+import { findRefuseManual } from '@muster/core/unit-file/manual-jobs';
+import { tryParseUnitFile, parseUnitFileOrError } from '@muster/core/unit-file/parser';
 import { execUnitNamePrefix } from '../dbus/unit-names.ts';
 import { matchesUnitFileHash } from './generated-text.ts';
 import { describeHostUnitConflict, hostUnitConflict } from './host-units.ts';

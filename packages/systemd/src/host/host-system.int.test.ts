@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { SystemdRefusedError, SystemdUnavailableError } from '@muster/core';
+import { SystemdRefusedError, SystemdUnavailableError } from '@muster/core/runtime/errors';
 import { Message, sessionBus } from 'dbus-next';
 import type { MessageBus } from 'dbus-next';
 import { eventually } from '../testing/fixture.ts';

@@ -1,5 +1,6 @@
-import { fallbackOnError, SystemdRefusedError } from '@muster/core';
-import type { Clock, Log } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
+import { fallbackOnError, SystemdRefusedError } from '@muster/core/runtime/errors';
+import type { Log } from '@muster/core/runtime/log';
 import { ReconnectingBus } from '../dbus/bus.ts';
 import type { BusCall } from '../dbus/connection.ts';
 import { asArray, asString } from '../dbus/dbus-values.ts';

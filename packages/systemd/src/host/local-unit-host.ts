@@ -1,9 +1,9 @@
 import { constants, existsSync, readFileSync, realpathSync } from 'node:fs';
 import { access, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { errorCodeOf } from '@muster/core';
-import { pathBelow } from '@muster/core/files';
-import type { BundleMountHost } from '@muster/core/files';
+import { pathBelow } from '@muster/core/files/paths';
+import type { BundleMountHost } from '@muster/core/interfaces/bundle-store';
+import { errorCodeOf } from '@muster/core/runtime/errors';
 import { markAdapted } from '../files/generated-text.ts';
 import { defaultUnitDirectory, pathSpecifierValues } from '../files/locations.ts';
 import type { ManagerContext } from '../files/locations.ts';

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fallbackOnErrorCodes } from '@muster/core';
+import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
 import { managerCgroup, unitCgroups } from '../manager/use-meter.ts';
 import { unlessMissing } from '../programs/system-errors.ts';
 

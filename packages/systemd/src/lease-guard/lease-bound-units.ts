@@ -1,5 +1,6 @@
-import { succeeds } from '@muster/core';
-import type { UnitFileWriteResult, LoadedUnit, Revision, Systemd } from '@muster/core';
+import type { UnitFileWriteResult, LoadedUnit, Systemd } from '@muster/core/interfaces/systemd';
+import type { Revision } from '@muster/core/model/unit';
+import { succeeds } from '@muster/core/runtime/errors';
 import { execUnitNamePrefix } from '../dbus/unit-names.ts';
 import { isLeaseBound, leaseGuardUnitName } from '../files/lease-binding.ts';
 import { CannotWriteError } from '../files/replace-file.ts';

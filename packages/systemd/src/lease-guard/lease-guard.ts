@@ -8,8 +8,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { earlierDeadlines } from '@muster/core';
-import type { LeaseDeadlines, Revision } from '@muster/core';
+import { earlierDeadlines } from '@muster/core/model/lease-term';
+import type { LeaseDeadlines } from '@muster/core/model/lease-term';
+import type { Revision } from '@muster/core/model/unit';
 import { epochFilePath, leaseGuardUnitName } from '../files/lease-binding.ts';
 import { replaceFile, replaceFileUsingSpare, spareFileSuffix } from '../files/replace-file.ts';
 import { leaseGuardUnitText } from './guard-unit.ts';

@@ -1,4 +1,4 @@
-import { VirtualClock } from '@muster/core/testing';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { waitForOldGuardToEnd } from './start-guard.ts';
 
 test.each<[string, { activeMs: number; endingMs: number }, number]>([

@@ -1,4 +1,4 @@
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
 import type { ManagerCalls } from '../dbus/manager-calls.ts';
 import { unitInterface } from '../dbus/unit-run.ts';
 import { leaseGuardUnitName } from '../files/lease-binding.ts';

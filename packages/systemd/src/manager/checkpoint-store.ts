@@ -1,15 +1,12 @@
 import { createHash } from 'node:crypto';
 import { mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type {
-  CheckpointStore,
-  InvocationNote,
-  JsonFields,
-  Log,
-  ParseResult,
-  UnitCheckpoint,
-} from '@muster/core';
-import { parseRecord, parseCheckState, parseCrashRecord, succeeds } from '@muster/core';
+import type { CheckpointStore, InvocationNote, UnitCheckpoint } from '@muster/core/interfaces/local-state';
+import { parseCheckState, parseCrashRecord } from '@muster/core/model/check-state';
+import { succeeds } from '@muster/core/runtime/errors';
+import type { Log } from '@muster/core/runtime/log';
+import { parseRecord } from '@muster/core/text/json-fields';
+import type { JsonFields, ParseResult } from '@muster/core/text/json-fields';
 import { replaceFile } from '../files/replace-file.ts';
 
 export interface CheckpointStoreOptions {

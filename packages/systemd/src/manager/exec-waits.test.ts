@@ -1,5 +1,5 @@
-import type { JobEnd, LoadedUnit } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import type { JobEnd, LoadedUnit } from '@muster/core/interfaces/systemd';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { memoryLog } from '../testing/fixture.ts';
 import { ServiceExecWaiter } from './exec-waits.ts';
 import type { ExecWaiterOptions } from './exec-waits.ts';

@@ -1,6 +1,7 @@
 import { existsSync, readlinkSync } from 'node:fs';
-import { skippedStartResult } from '@muster/core';
-import type { ClockAndLog, JobEnd, LoadedUnit } from '@muster/core';
+import { skippedStartResult } from '@muster/core/interfaces/systemd';
+import type { JobEnd, LoadedUnit } from '@muster/core/interfaces/systemd';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import { unlessMissing } from '../programs/system-errors.ts';
 import type { SkippedStartDetector } from './skipped-starts.ts';
 

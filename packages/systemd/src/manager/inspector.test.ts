@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { JournalQuery } from '@muster/core';
+import type { JournalQuery } from '@muster/core/interfaces/inspector';
 import { eventually } from '../testing/fixture.ts';
 import { openInspector, systemctlStatusArgs } from './inspector.ts';
 import { journalArgs } from './journal.ts';

@@ -1,7 +1,8 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { UnitInspector, UnitUsage } from '@muster/core';
-import { allProjects, InvalidInputError, SystemdUnavailableError } from '@muster/core';
+import type { UnitInspector, UnitUsage } from '@muster/core/interfaces/inspector';
+import { allProjects } from '@muster/core/model/access';
+import { InvalidInputError, SystemdUnavailableError } from '@muster/core/runtime/errors';
 import { findHostUnit, findUnitWithProjectPrefix } from '../files/host-clashes.ts';
 import { defaultRuntimeDirectory } from '../files/locations.ts';
 import type { Environment, ManagerContext, ManagerKind } from '../files/locations.ts';

@@ -1,4 +1,4 @@
-import type { JobEnd } from '@muster/core';
+import type { JobEnd } from '@muster/core/interfaces/systemd';
 
 /** A request to start, stop or restart a unit. */
 export interface JobRequest {

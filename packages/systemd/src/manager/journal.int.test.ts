@@ -1,4 +1,4 @@
-import type { UnitInspector, JournalQuery } from '@muster/core';
+import type { UnitInspector, JournalQuery } from '@muster/core/interfaces/inspector';
 import { openInspector } from './inspector.ts';
 import { noJournalReason, startJournal } from '../testing/journal.ts';
 import type { TestJournal } from '../testing/journal.ts';

@@ -1,10 +1,7 @@
-import type { JournalQuery } from '@muster/core';
-import {
-  checkUnitName,
-  InvalidInputError,
-  surgeNameOf,
-  SystemdUnavailableError,
-} from '@muster/core';
+import type { JournalQuery } from '@muster/core/interfaces/inspector';
+import { InvalidInputError, SystemdUnavailableError } from '@muster/core/runtime/errors';
+import { surgeNameOf } from '@muster/core/unit-file/surge-name';
+import { checkUnitName } from '@muster/core/unit-file/unit-name';
 import type { Environment, ManagerKind } from '../files/locations.ts';
 import { startJournalctl } from './journalctl.ts';
 

@@ -1,8 +1,11 @@
 import { statSync } from 'node:fs';
 import { appendFile, mkdir, open, rename, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
-import { skippedStartResult, isDown, SystemdRefusedError, tryOrNull } from '@muster/core';
-import type { SystemdTimerStatus, TimerJobRun, SystemdTimers } from '@muster/core';
+import { skippedStartResult } from '@muster/core/interfaces/systemd';
+import type { SystemdTimerStatus, SystemdTimers } from '@muster/core/interfaces/systemd';
+import type { TimerJobRun } from '@muster/core/model/timer';
+import { SystemdRefusedError, tryOrNull } from '@muster/core/runtime/errors';
+import { isDown } from '@muster/core/status/activity';
 import { asArray, asString } from '../dbus/dbus-values.ts';
 import type { ManagerCalls } from '../dbus/manager-calls.ts';
 import { readInvocationResult, unitInterface } from '../dbus/unit-run.ts';

@@ -1,17 +1,12 @@
 import { join } from 'node:path';
-import type {
-  UnitFileWriteResult,
-  JobEnd,
-  LeaseDeadlines,
-  LoadedUnit,
-  Revision,
-  JobRunMark,
-  InvocationTimes,
-  Systemd,
-  InvocationResult,
-  Unsubscribe,
-} from '@muster/core';
-import { HostUnitError, Listeners, Semaphore, SystemdRefusedError } from '@muster/core';
+import type { UnitFileWriteResult, JobEnd, LoadedUnit, InvocationTimes, Systemd, InvocationResult } from '@muster/core/interfaces/systemd';
+import type { JobRunMark } from '@muster/core/model/job-run';
+import type { LeaseDeadlines } from '@muster/core/model/lease-term';
+import type { Revision } from '@muster/core/model/unit';
+import type { Unsubscribe } from '@muster/core/runtime/clock';
+import { HostUnitError, SystemdRefusedError } from '@muster/core/runtime/errors';
+import { Listeners } from '@muster/core/runtime/listeners';
+import { Semaphore } from '@muster/core/runtime/semaphore';
 import { readRunResultFromJournal } from '../commands/journal-result.ts';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';
 import type { BusSignal } from '../dbus/connection.ts';

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
-import { parseRecord, withTimeout } from '@muster/core';
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
+import { withTimeout } from '@muster/core/runtime/timeout';
+import { parseRecord } from '@muster/core/text/json-fields';
 import type { ManagerContext } from '../files/locations.ts';
 import { runProgram } from '../programs/run-program.ts';
 import { plainOutputEnvironment } from './journalctl.ts';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { tryOrNull } from '@muster/core';
-import type { Log } from '@muster/core';
+import { tryOrNull } from '@muster/core/runtime/errors';
+import type { Log } from '@muster/core/runtime/log';
 import type { ManagerCalls } from '../dbus/manager-calls.ts';
 import { serviceInterface, unitInterface } from '../dbus/unit-run.ts';
 

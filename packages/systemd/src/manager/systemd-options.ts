@@ -1,4 +1,4 @@
-import type { ClockAndLog } from '@muster/core';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import type { BusObserver } from '../dbus/bus.ts';
 import type { ManagerContext } from '../files/locations.ts';
 

@@ -1,7 +1,8 @@
 import { mkdtempSync, rmSync, utimesSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Clock, LoadedUnit } from '@muster/core';
+import type { LoadedUnit } from '@muster/core/interfaces/systemd';
+import type { Clock } from '@muster/core/runtime/clock';
 import { UnitListCache } from './unit-list.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'muster-exports-'));

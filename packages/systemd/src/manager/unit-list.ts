@@ -1,7 +1,9 @@
 import { readlinkSync, statSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
-import { isAutoRestartSubState, tryOrNull } from '@muster/core';
-import type { Clock, LoadedUnit } from '@muster/core';
+import type { LoadedUnit } from '@muster/core/interfaces/systemd';
+import { isAutoRestartSubState } from '@muster/core/model/unit-state';
+import type { Clock } from '@muster/core/runtime/clock';
+import { tryOrNull } from '@muster/core/runtime/errors';
 import { unlessMissing } from '../programs/system-errors.ts';
 
 /** The list is read again after this time, even if there is no sign of a change. */

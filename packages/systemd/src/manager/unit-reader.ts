@@ -1,5 +1,6 @@
-import type { LoadedUnit, InvocationTimes, InvocationResult, ClockAndLog } from '@muster/core';
-import { SystemdRefusedError } from '@muster/core';
+import type { LoadedUnit, InvocationTimes, InvocationResult } from '@muster/core/interfaces/systemd';
+import { SystemdRefusedError } from '@muster/core/runtime/errors';
+import type { ClockAndLog } from '@muster/core/runtime/log';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';
 import type { ManagerCalls } from '../dbus/manager-calls.ts';
 import { busInterfaceWithResult } from '../dbus/unit-names.ts';

@@ -1,8 +1,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { messageOf, usageSampleCacheMs, SystemdUnavailableError } from '@muster/core';
-import type { CgroupCounters, UsageSample } from '@muster/core';
+import { usageSampleCacheMs } from '@muster/core/model/usage';
+import type { CgroupCounters, UsageSample } from '@muster/core/model/usage';
+import { messageOf, SystemdUnavailableError } from '@muster/core/runtime/errors';
 import { OomKillCounter } from './oom-kills.ts';
 import type { OomKillOptions } from './oom-kills.ts';
 import type { ManagerKind } from '../files/locations.ts';

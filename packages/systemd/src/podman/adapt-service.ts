@@ -1,11 +1,7 @@
-import {
-  expandSpecifiers,
-  unitFactsOf,
-  optionValues,
-  parseUnitFile,
-  serializeUnitFile,
-} from '@muster/core';
-import type { UnitFile, UnitOption } from '@muster/core';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
+import { optionValues, parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
+import type { UnitFile, UnitOption } from '@muster/core/unit-file/parser';
+import { expandSpecifiers } from '@muster/core/unit-file/unit-name';
 
 /** Dependencies that are dropped: they can delay a start for minutes, and the network is up. */
 const networkWaits = ['network-online.target', 'podman-user-wait-network-online.service'];

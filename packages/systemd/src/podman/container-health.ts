@@ -1,4 +1,5 @@
-import { neededImages, parseUnitFile } from '@muster/core';
+import { neededImages } from '@muster/core/quadlet/images';
+import { parseUnitFile } from '@muster/core/unit-file/parser';
 import type { Environment } from '../files/locations.ts';
 import { runProgram } from '../programs/run-program.ts';
 import { PodmanError } from './podman-error.ts';

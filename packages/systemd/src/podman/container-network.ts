@@ -1,8 +1,12 @@
 import { existsSync, mkdirSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { dirname, join } from 'node:path';
-import { lastOption, messageOf, parseUnitName, unquote } from '@muster/core';
-import type { ClockAndLog, UnitFile } from '@muster/core';
+import { unquote } from '@muster/core/quadlet/stored-text';
+import { messageOf } from '@muster/core/runtime/errors';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { lastOption } from '@muster/core/unit-file/parser';
+import type { UnitFile } from '@muster/core/unit-file/parser';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import { escapeSpecifiers } from '../files/lease-binding.ts';
 import { replaceFile } from '../files/replace-file.ts';
 import { runProgram } from '../programs/run-program.ts';

@@ -1,15 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join, posix } from 'node:path';
-import {
-  imagePinsOf,
-  ImagePullError,
-  imageRepositoryOf,
-  neededImages,
-  parseUnitFile,
-  withImagePins,
-} from '@muster/core';
-import type { ImageDescription, ImageQuery, NeededImage } from '@muster/core';
+import type { ImageDescription, ImageQuery } from '@muster/core/interfaces/containers';
+import { neededImages } from '@muster/core/quadlet/images';
+import type { NeededImage } from '@muster/core/quadlet/images';
+import { imagePinsOf, imageRepositoryOf, withImagePins } from '@muster/core/quadlet/pinned-images';
+import { ImagePullError } from '@muster/core/runtime/errors';
+import { parseUnitFile } from '@muster/core/unit-file/parser';
 import type { ImageToPull } from './image-pulls.ts';
 import type { RunPodman } from './inspect-container.ts';
 

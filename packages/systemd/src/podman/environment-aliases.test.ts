@@ -1,4 +1,4 @@
-import { optionValues } from '@muster/core';
+import { optionValues } from '@muster/core/unit-file/parser';
 import { withEnvironmentAliases } from './environment-aliases.ts';
 
 const variables = '[Service]\nEnvironment=MUSTER_ENV=qa MUSTER_PREFIX=qa-\n';

@@ -1,13 +1,8 @@
-import {
-  expandSpecifiers,
-  isFileOfEnvironment,
-  lastOption,
-  parseUnitFile,
-  parseUnitName,
-  quadletTypeIn,
-  unquote,
-} from '@muster/core';
-import type { UnitFile } from '@muster/core';
+import { isFileOfEnvironment } from '@muster/core/projects/environment-variables';
+import { quadletTypeIn, unquote } from '@muster/core/quadlet/stored-text';
+import { lastOption, parseUnitFile } from '@muster/core/unit-file/parser';
+import type { UnitFile } from '@muster/core/unit-file/parser';
+import { expandSpecifiers, parseUnitName } from '@muster/core/unit-file/unit-name';
 
 /**
  * Parses a Quadlet unit. A container or pod of an environment gets its name in production as an

@@ -8,8 +8,10 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { quadletGeneratorInput, quadletGeneratorError, noQuadletReason } from '@muster/core';
-import type { QuadletSource, UnitFile } from '@muster/core';
+import type { QuadletSource } from '@muster/core/interfaces/containers';
+import { quadletGeneratorInput, quadletGeneratorError } from '@muster/core/quadlet/generator';
+import { noQuadletReason } from '@muster/core/quadlet/podman-version';
+import type { UnitFile } from '@muster/core/unit-file/parser';
 import { addGeneratedChecksum } from '../files/generated-text.ts';
 import { withWriteErrorPath } from '../files/replace-file.ts';
 import { runProgram } from '../programs/run-program.ts';

@@ -1,7 +1,8 @@
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { lastOption, Mutex, parseUnitFile } from '@muster/core';
+import { Mutex } from '@muster/core/runtime/concurrency';
+import { lastOption, parseUnitFile } from '@muster/core/unit-file/parser';
 import { withImageCheck } from './image-check.ts';
 
 const file = parseUnitFile('[Container]\nImage=web:1\n[X-Compose]\nImageCheck=yes\n');

@@ -1,7 +1,10 @@
 import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { lastOption, neededImages } from '@muster/core';
-import type { Mutex, NeededImage, UnitFile } from '@muster/core';
+import { neededImages } from '@muster/core/quadlet/images';
+import type { NeededImage } from '@muster/core/quadlet/images';
+import type { Mutex } from '@muster/core/runtime/concurrency';
+import { lastOption } from '@muster/core/unit-file/parser';
+import type { UnitFile } from '@muster/core/unit-file/parser';
 import { replaceFile } from '../files/replace-file.ts';
 import type { RunPodman } from './inspect-container.ts';
 

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
-import { requestedPlatformOf } from '@muster/core';
-import type { NeededImage } from '@muster/core';
+import { requestedPlatformOf } from '@muster/core/quadlet/images';
+import type { NeededImage } from '@muster/core/quadlet/images';
 
 /** The architectures of images that each of Node's architectures runs. The first is its own. */
 const runnable: Readonly<Record<string, readonly string[]>> = {

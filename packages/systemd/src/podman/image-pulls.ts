@@ -2,8 +2,9 @@ import { createHash } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ImagePullError, linkSignals } from '@muster/core';
-import type { NeededImage } from '@muster/core';
+import type { NeededImage } from '@muster/core/quadlet/images';
+import { ImagePullError } from '@muster/core/runtime/errors';
+import { linkSignals } from '@muster/core/runtime/signals';
 import type { ManagerContext } from '../files/locations.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
 

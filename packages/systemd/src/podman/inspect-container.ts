@@ -1,12 +1,10 @@
 import { posix } from 'node:path';
-import {
-  neededImages,
-  optionValues,
-  parseUnitFile,
-  splitArguments,
-  unitFactsOf,
-} from '@muster/core';
-import type { QuadletSource, RunningContainer, UnitFile } from '@muster/core';
+import type { QuadletSource } from '@muster/core/interfaces/containers';
+import type { RunningContainer } from '@muster/core/model/unit-state';
+import { neededImages, splitArguments } from '@muster/core/quadlet/images';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
+import { optionValues, parseUnitFile } from '@muster/core/unit-file/parser';
+import type { UnitFile } from '@muster/core/unit-file/parser';
 import { PodmanError } from './podman-error.ts';
 
 /** Runs podman, and returns its output. @throws {PodmanError} */

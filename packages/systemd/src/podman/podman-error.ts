@@ -1,4 +1,4 @@
-import { MusterError } from '@muster/core';
+import { MusterError } from '@muster/core/runtime/errors';
 
 /** A podman command has failed, for example because it refuses a file or cannot pull an image. */
 export class PodmanError extends MusterError {

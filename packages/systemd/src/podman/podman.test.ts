@@ -9,10 +9,10 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { optionValues, parseUnitFile } from '@muster/core';
+import { bundleImageRepository } from '@muster/core/files/bundle-mounts';
+import { optionValues, parseUnitFile } from '@muster/core/unit-file/parser';
 import { ManagedUnitFiles } from '../files/unit-files.ts';
 import { podmanVersionReader } from './generator.ts';
-import { bundleImageRepository } from '@muster/core/files';
 import { Podman } from './podman.ts';
 
 const source = { unit: 'web@1.service', hash: 'a'.repeat(40), text: '[Container]\nImage=web:1\n' };

@@ -1,22 +1,14 @@
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
-import {
-  ImagePullError,
-  Mutex,
-  neededImages,
-  parseUnitFile,
-  quadletGeneratorPaths,
-} from '@muster/core';
-import type {
-  ContainerRuntime,
-  ImageDescription,
-  ImageInspector,
-  ImageQuery,
-  NeededImage,
-  QuadletSource,
-  RunningContainer,
-} from '@muster/core';
-import { bundleImageRepository } from '@muster/core/files';
+import { bundleImageRepository } from '@muster/core/files/bundle-mounts';
+import type { ContainerRuntime, ImageDescription, ImageInspector, ImageQuery, QuadletSource } from '@muster/core/interfaces/containers';
+import type { RunningContainer } from '@muster/core/model/unit-state';
+import { quadletGeneratorPaths } from '@muster/core/quadlet/generator';
+import { neededImages } from '@muster/core/quadlet/images';
+import type { NeededImage } from '@muster/core/quadlet/images';
+import { Mutex } from '@muster/core/runtime/concurrency';
+import { ImagePullError } from '@muster/core/runtime/errors';
+import { parseUnitFile } from '@muster/core/unit-file/parser';
 import { pathSpecifierValues } from '../files/locations.ts';
 import type { ManagerContext } from '../files/locations.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';

@@ -1,5 +1,5 @@
-import type { ClusterSnapshot } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { PulledImages } from './pulled-images.ts';
 
 const dayMs = 24 * 3600_000;

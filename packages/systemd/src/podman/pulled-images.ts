@@ -1,7 +1,10 @@
-import { Mutex, neededImages, tryParseUnitFile } from '@muster/core';
-import type { ClockAndLog, ClusterSnapshot, ClusterView } from '@muster/core';
-import { isRestorePending } from '@muster/core/recovery';
-import type { NumberMapStore } from '@muster/core/routes';
+import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
+import type { NumberMapStore } from '@muster/core/interfaces/unit-ports';
+import { neededImages } from '@muster/core/quadlet/images';
+import { isRestorePending } from '@muster/core/recovery/restore';
+import { Mutex } from '@muster/core/runtime/concurrency';
+import type { ClockAndLog } from '@muster/core/runtime/log';
+import { tryParseUnitFile } from '@muster/core/unit-file/parser';
 import type { RunPodman } from './inspect-container.ts';
 
 export interface PulledImagesOptions extends ClockAndLog {

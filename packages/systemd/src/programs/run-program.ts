@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import type { ChildProcess, ChildProcessByStdio, SpawnOptions } from 'node:child_process';
 import { pipeline, Readable } from 'node:stream';
-import { errorCodeOf } from '@muster/core';
+import { errorCodeOf } from '@muster/core/runtime/errors';
 
 /** A child process without input, whose standard output and standard error are pipes. */
 export type PipedProcess = ChildProcessByStdio<null, Readable, Readable>;

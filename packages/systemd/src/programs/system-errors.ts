@@ -1,4 +1,4 @@
-import { errorCodeOf } from '@muster/core';
+import { errorCodeOf } from '@muster/core/runtime/errors';
 
 /** Returns the result of a file operation, or null if it fails with ENOENT or `otherCodes`. */
 export function unlessMissing<T>(operation: () => T, ...otherCodes: string[]): T | null {

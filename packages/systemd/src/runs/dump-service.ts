@@ -1,4 +1,6 @@
-import { backupUnitsOf, parseUnitFile, quadletTypeIn, serializeUnitFile } from '@muster/core';
+import { backupUnitsOf } from '@muster/core/data/backup-names';
+import { quadletTypeIn } from '@muster/core/quadlet/stored-text';
+import { parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import { deriveExecService, parseOptionLines, quoteExecWords } from './run-services.ts';
 
 const inContainer = `container=$(podman ps -q --filter "label=PODMAN_SYSTEMD_UNIT=$0")

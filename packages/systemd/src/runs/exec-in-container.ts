@@ -1,5 +1,8 @@
-import { ExecRefusedError, neededImages, parseUnitFile, quadletTypeIn } from '@muster/core';
-import type { ExecRequest } from '@muster/core';
+import { ExecRefusedError } from '@muster/core/interfaces/exec';
+import type { ExecRequest } from '@muster/core/interfaces/exec';
+import { neededImages } from '@muster/core/quadlet/images';
+import { quadletTypeIn } from '@muster/core/quadlet/stored-text';
+import { parseUnitFile } from '@muster/core/unit-file/parser';
 import type { ManagerContext } from '../files/locations.ts';
 import { PodmanError } from '../podman/podman-error.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';

@@ -1,11 +1,9 @@
-import {
-  backoffMs,
-  ExecRefusedError,
-  formatUnitFailure,
-  messageOf,
-  SystemdRefusedError,
-} from '@muster/core';
-import type { ExecHandle, ExecRequest, ExecResult, InvocationResult } from '@muster/core';
+import { ExecRefusedError } from '@muster/core/interfaces/exec';
+import type { ExecHandle, ExecRequest, ExecResult } from '@muster/core/interfaces/exec';
+import type { InvocationResult } from '@muster/core/interfaces/systemd';
+import { formatUnitFailure } from '@muster/core/model/exit-status';
+import { backoffMs } from '@muster/core/runtime/backoff';
+import { messageOf, SystemdRefusedError } from '@muster/core/runtime/errors';
 import { readRunResultFromJournal } from '../commands/journal-result.ts';
 import { followExecJournal } from './run-journal.ts';
 import { saveExecState } from './run-notes.ts';

@@ -2,7 +2,7 @@ import { hash, randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as fc from 'fast-check';
-import type { ExecHandle, ExecRequest, ExecResult } from '@muster/core';
+import type { ExecHandle, ExecRequest, ExecResult } from '@muster/core/interfaces/exec';
 import { ManagedUnitFiles } from '../files/unit-files.ts';
 import { Podman } from '../podman/podman.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';

@@ -1,10 +1,15 @@
 import { setMaxListeners } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { Listeners, messageOf, Mutex, ExecRefusedError, templateOf } from '@muster/core';
-import type { ExecHandle, ExecRunner, ExecRequest, Unsubscribe } from '@muster/core';
+import { ExecRefusedError } from '@muster/core/interfaces/exec';
+import type { ExecHandle, ExecRunner, ExecRequest } from '@muster/core/interfaces/exec';
+import { builderProjectOf } from '@muster/core/projects/builder-unit';
+import type { Unsubscribe } from '@muster/core/runtime/clock';
+import { Mutex } from '@muster/core/runtime/concurrency';
+import { messageOf } from '@muster/core/runtime/errors';
+import { Listeners } from '@muster/core/runtime/listeners';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import type { CheckCommandOptions } from '../commands/check-commands.ts';
-import { builderProjectOf } from '@muster/core/confinement';
 import type { LogindInhibitor } from '../host/host-system.ts';
 import { ExecSession } from './local-run.ts';
 import { planExec, validateExecRequest } from './plan-run.ts';

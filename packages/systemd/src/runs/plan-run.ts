@@ -1,21 +1,16 @@
 import { isDeepStrictEqual } from 'node:util';
-import {
-  backupRepairRequest,
-  unitFactsOf,
-  lastOption,
-  parseUnitFile,
-  quadletTypeIn,
-  resolveImagePins,
-  ExecRefusedError,
-  serializeUnitFile,
-  parseUnitName,
-} from '@muster/core';
-import type { ContainerRuntime, ExecRequest } from '@muster/core';
-import {
-  confinedBackupProjectOf,
-  confinedBuilderProjectOf,
-  readConfinedMark,
-} from '@muster/core/confinement';
+import { confinedBackupProjectOf } from '@muster/core/confinement/backup-mark';
+import { readConfinedMark } from '@muster/core/confinement/mark';
+import { backupRepairRequest } from '@muster/core/data/backup-job';
+import type { ContainerRuntime } from '@muster/core/interfaces/containers';
+import { ExecRefusedError } from '@muster/core/interfaces/exec';
+import type { ExecRequest } from '@muster/core/interfaces/exec';
+import { confinedBuilderProjectOf } from '@muster/core/projects/builder-unit';
+import { resolveImagePins } from '@muster/core/quadlet/pinned-images';
+import { quadletTypeIn } from '@muster/core/quadlet/stored-text';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
+import { lastOption, parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import { asArray, asString } from '../dbus/dbus-values.ts';
 import { isGenerated } from '../files/generated-text.ts';
 import { isLeaseBound } from '../files/lease-binding.ts';

@@ -1,4 +1,4 @@
-import { optionValues, parseUnitFile } from '@muster/core';
+import { optionValues, parseUnitFile } from '@muster/core/unit-file/parser';
 import { quadletFileForExec } from './run-container.ts';
 
 test.each([

@@ -1,6 +1,10 @@
-import { embeddedSectionPrefix, optionValues, parseUnitName } from '@muster/core';
-import type { ExecRequest, UnitFile, UnitOption } from '@muster/core';
-import { expandNameSpecifiers, withSharedSelinuxLabel } from '@muster/core/files';
+import { withSharedSelinuxLabel } from '@muster/core/files/bundle-mounts';
+import { expandNameSpecifiers } from '@muster/core/files/paths';
+import type { ExecRequest } from '@muster/core/interfaces/exec';
+import { embeddedSectionPrefix } from '@muster/core/quadlet/stored-text';
+import { optionValues } from '@muster/core/unit-file/parser';
+import type { UnitFile, UnitOption } from '@muster/core/unit-file/parser';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import { deriveService } from '../commands/service-copy.ts';
 import type { OriginalService } from '../commands/service-copy.ts';
 import { mountDependenciesOf, parseOptionLines, quoteExecWords } from './run-services.ts';

@@ -1,5 +1,5 @@
 import type { Readable } from 'node:stream';
-import type { ExecOutput } from '@muster/core';
+import type { ExecOutput } from '@muster/core/interfaces/exec';
 import type { CheckCommandOptions } from '../commands/check-commands.ts';
 import { startJournalctl } from '../manager/journalctl.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';

@@ -1,7 +1,9 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseRecord, parseProcessExit } from '@muster/core';
-import type { JsonFields, ExecResult } from '@muster/core';
+import type { ExecResult } from '@muster/core/interfaces/exec';
+import { parseProcessExit } from '@muster/core/model/exit-status';
+import { parseRecord } from '@muster/core/text/json-fields';
+import type { JsonFields } from '@muster/core/text/json-fields';
 import { replaceFile } from '../files/replace-file.ts';
 
 const stopReasons = ['request', 'timeout', 'hangup'] as const;

@@ -1,5 +1,7 @@
-import { lastOption, optionValues, parseUnitFile, parseUnitName } from '@muster/core';
-import type { ExecRequest, UnitFile, UnitOption } from '@muster/core';
+import type { ExecRequest } from '@muster/core/interfaces/exec';
+import { lastOption, optionValues, parseUnitFile } from '@muster/core/unit-file/parser';
+import type { UnitFile, UnitOption } from '@muster/core/unit-file/parser';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import { derivedServiceName, deriveService } from '../commands/service-copy.ts';
 import type { OriginalService } from '../commands/service-copy.ts';
 import { execUnitNamePrefix } from '../dbus/unit-names.ts';

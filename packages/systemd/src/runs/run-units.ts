@@ -1,7 +1,9 @@
 import { existsSync, rmSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
-import { backoffMs, serializeUnitFile } from '@muster/core';
-import type { UnitFile, InvocationResult } from '@muster/core';
+import type { InvocationResult } from '@muster/core/interfaces/systemd';
+import { backoffMs } from '@muster/core/runtime/backoff';
+import { serializeUnitFile } from '@muster/core/unit-file/parser';
+import type { UnitFile } from '@muster/core/unit-file/parser';
 import type { CheckCommandOptions } from '../commands/check-commands.ts';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';
 import { asString } from '../dbus/dbus-values.ts';

@@ -1,4 +1,4 @@
-import type { Log } from '@muster/core';
+import type { Log } from '@muster/core/runtime/log';
 
 export interface LogLine {
   readonly level: 'debug' | 'info' | 'warn' | 'error';

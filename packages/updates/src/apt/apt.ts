@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { mkdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { InstallScope, PackageChange, PackageReport, PackageUpdates } from '@muster/core';
+import type { InstallScope, PackageChange, PackageReport, PackageUpdates } from '@muster/core/model/package-updates';
 import { readFileIfPresent } from '@muster/host';
 import type { Environment } from '@muster/host';
 import { runProgram } from '@muster/systemd';

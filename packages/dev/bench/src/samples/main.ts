@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { usageHistoryShape } from '@muster/core';
+import { usageHistoryShape } from '@muster/core/model/usage-history';
 import { createClock } from '@muster/host';
 import { EtcdStore, MemoryIdentityStore, openRegistryOn } from '@muster/registry';
 import { createProjectLookup, UsageSampler } from '@muster/telemetry';

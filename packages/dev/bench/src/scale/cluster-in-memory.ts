@@ -1,14 +1,10 @@
-import { storeFormat } from '@muster/core';
-import type {
-  Assignment,
-  ChangedRecords,
-  ClusterSnapshot,
-  Machine,
-  Placement,
-  PlacementChange,
-  Unit,
-  UnitState,
-} from '@muster/core';
+import type { ChangedRecords, ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { PlacementChange } from '@muster/core/interfaces/leadership';
+import type { Assignment, Placement } from '@muster/core/model/assignment';
+import type { Machine } from '@muster/core/model/machine';
+import { storeFormat } from '@muster/core/model/releases';
+import type { Unit } from '@muster/core/model/unit';
+import type { UnitState } from '@muster/core/model/unit-state';
 
 /** Number of machines in a zone. */
 const perZone = 100;

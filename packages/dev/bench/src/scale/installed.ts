@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseEnv } from 'node:util';
-import type { Identity } from '@muster/core';
+import type { Identity } from '@muster/core/model/access';
 import { serviceUrl, writeMembership } from '@muster/host';
 import { waitFor } from '@muster/lab/lab';
 import { fetchMetrics } from '@muster/lab/prometheus';

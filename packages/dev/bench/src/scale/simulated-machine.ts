@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import { Agent, AssignmentCache } from '@muster/agent';
-import type { Log } from '@muster/core';
+import type { Log } from '@muster/core/runtime/log';
 import { MemoryBundleStore } from '@muster/files';
 import { serviceUrl } from '@muster/host';
 import {

@@ -1,4 +1,5 @@
-import type { Clock, LoadedUnit } from '@muster/core';
+import type { LoadedUnit } from '@muster/core/interfaces/systemd';
+import type { Clock } from '@muster/core/runtime/clock';
 import type { Random } from '@muster/sim/random';
 import { FakeSystemd } from '@muster/systemd';
 import { Turns } from './turns.ts';

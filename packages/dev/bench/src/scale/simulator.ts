@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
-import { realTimer } from '@muster/core';
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
+import { realTimer } from '@muster/core/runtime/timeout';
 import { Random } from '@muster/sim/random';
 import type { Member } from './member-parts.ts';
 import { SimulatedMachine } from './simulated-machine.ts';

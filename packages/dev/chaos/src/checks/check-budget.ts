@@ -1,4 +1,4 @@
-import { templateOf } from '@muster/core';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import { clockTime } from '../evidence.ts';
 import type { Evidence, Request, Violation } from '../evidence.ts';
 

@@ -1,5 +1,6 @@
-import { bumpRestartCounter, bumpRestartsOnMachines, isActive } from '@muster/core';
-import type { StateReport } from '@muster/core';
+import type { StateReport } from '@muster/core/interfaces/agent-registry';
+import { bumpRestartCounter, bumpRestartsOnMachines } from '@muster/core/model/restart-counters';
+import { isActive } from '@muster/core/status/activity';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
 import { FakeContainers } from '@muster/systemd';

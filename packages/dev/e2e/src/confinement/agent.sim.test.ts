@@ -1,4 +1,4 @@
-import { confineUnit } from '@muster/core/confinement';
+import { confineUnit } from '@muster/core/confinement/confine-unit';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 import { offlineMs } from '@muster/sim/in-memory/musterd';
 

@@ -1,8 +1,9 @@
 // needs: etcd
 import { setLimits } from '@muster/control/limits/write-limits';
 import { applyProject } from '@muster/control/projects/apply-project';
-import { MusterError, currentProjectRevision } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { currentProjectRevision } from '@muster/core/projects/pending-writes';
+import { MusterError } from '@muster/core/runtime/errors';
 import { EtcdStore, MemoryIdentityStore, openRegistry } from '@muster/registry';
 import type { Registry } from '@muster/registry';
 import { createExplainer, Scheduler } from '@muster/scheduler';

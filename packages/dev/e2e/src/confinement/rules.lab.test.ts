@@ -1,8 +1,8 @@
 // needs: root:trixie
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseUnitName } from '@muster/core';
-import { verifyConfinedText, confineUnit } from '@muster/core/confinement';
+import { verifyConfinedText, confineUnit } from '@muster/core/confinement/confine-unit';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import { Lab, labSystems } from '@muster/lab/lab';
 import { Random } from '@muster/sim/random';
 import { fuzzedUnit, plainTexts } from './fuzzed-units.ts';

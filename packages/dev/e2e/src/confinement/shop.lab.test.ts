@@ -3,7 +3,7 @@
 // suite: nightly
 import { execSync } from 'node:child_process';
 import { resolve } from 'node:path';
-import { projectUserName } from '@muster/core/confinement';
+import { projectUserName } from '@muster/core/confinement/sandbox';
 import { installation } from '@muster/lab/fixtures/fresh-machines';
 import { putFiles } from '@muster/lab/fixtures/podman-cluster';
 import { Lab, labSystems, untilText } from '@muster/lab/lab';

@@ -1,5 +1,5 @@
-import { parseUnitFile } from '@muster/core';
-import { quotaUsageOf } from '@muster/core/confinement';
+import { quotaUsageOf } from '@muster/core/confinement/amounts';
+import { parseUnitFile } from '@muster/core/unit-file/parser';
 import type { Lab } from '@muster/lab/lab';
 
 /** The lines of `systemctl show`. */

@@ -1,8 +1,9 @@
 import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import type { StorageAnswer } from '@muster/agent';
-import type { Assignment, AwaitedData } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { AwaitedData } from '@muster/core/model/backup-group';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { BackedUpUnitStartMarkers } from '@muster/data/machine';
 import { noOpTask } from '../../../../agent/src/decide/unit-task.ts';
 import { EmptyStartGuard } from '../../../../agent/src/prepare/empty-start-guard.ts';

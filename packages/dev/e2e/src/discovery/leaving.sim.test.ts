@@ -1,4 +1,5 @@
-import { bumpRestartCounter, buildHostNameTable } from '@muster/core';
+import { bumpRestartCounter } from '@muster/core/model/restart-counters';
+import { buildHostNameTable } from '@muster/core/names/name-table';
 import type { MemoryStore, Watch } from '@muster/registry';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 import type { MemoryMachine } from '@muster/sim/in-memory/cluster';

@@ -1,7 +1,9 @@
-import { Listeners } from '@muster/core';
-import type { Clock, Unsubscribe } from '@muster/core';
-import { FilesUnavailableError } from '@muster/core/files';
-import type { Digest, Manifest, BundleProvider } from '@muster/core/files';
+import { FilesUnavailableError } from '@muster/core/files/errors';
+import type { Manifest } from '@muster/core/files/manifest';
+import type { BundleProvider } from '@muster/core/interfaces/bundle-store';
+import type { Digest } from '@muster/core/model/bundle';
+import type { Clock, Unsubscribe } from '@muster/core/runtime/clock';
+import { Listeners } from '@muster/core/runtime/listeners';
 
 /** Gives an agent bundles without a store or another machine. A fetch takes 1 s for each MiB. */
 export class FakeSupply implements BundleProvider {

@@ -1,6 +1,9 @@
 import { requestDrain } from '@muster/control/machines/write-maintenance';
-import { describeDownload, FilesNoSpaceError, makeManifest } from '@muster/core/files';
-import type { Manifest, BundleMountHost } from '@muster/core/files';
+import { FilesNoSpaceError } from '@muster/core/files/errors';
+import { makeManifest } from '@muster/core/files/manifest';
+import type { Manifest } from '@muster/core/files/manifest';
+import type { BundleMountHost } from '@muster/core/interfaces/bundle-store';
+import { describeDownload } from '@muster/core/model/unit-state';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 import { offlineMs } from '@muster/sim/in-memory/musterd';
 import { FakeContainers } from '@muster/systemd';

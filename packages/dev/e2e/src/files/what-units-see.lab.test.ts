@@ -1,8 +1,10 @@
 // lab: 120 s
 // needs: root:podman
 // suite: nightly
-import { parseUnitFile, serializeUnitFile } from '@muster/core';
-import { mountLayoutOf, pathExpander, addBundleMounts } from '@muster/core/files';
+import { addBundleMounts } from '@muster/core/files/bundle-mounts';
+import { mountLayoutOf } from '@muster/core/files/mounts';
+import { pathExpander } from '@muster/core/files/paths';
+import { parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import { Cluster } from '@muster/lab/cluster';
 import { countReloads, putFiles, untilPrinted } from '@muster/lab/fixtures/podman-cluster';
 import { labSystems, longLease } from '@muster/lab/lab';

@@ -1,4 +1,4 @@
-import { bumpRestartCounter } from '@muster/core';
+import { bumpRestartCounter } from '@muster/core/model/restart-counters';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 
 const plain = '[Service]\nExecStart=/bin/sleep infinity\n';

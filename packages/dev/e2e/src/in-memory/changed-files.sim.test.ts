@@ -1,4 +1,4 @@
-import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
+import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import { createExplainer } from '@muster/scheduler';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 

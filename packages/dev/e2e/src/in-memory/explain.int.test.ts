@@ -6,7 +6,7 @@ import { createApiServer } from '@muster/api';
 import type { ApiServer } from '@muster/api';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { Metadata } from '@muster/core';
+import type { Metadata } from '@muster/core/model/machine';
 import { waitFor } from '@muster/lab/lab';
 import type { PlacementExplainBody } from '@muster/protocol';
 import { MemoryIdentityStore, MemoryLeaseStore, openRegistry } from '@muster/registry';

@@ -1,4 +1,4 @@
-import type { LoadedUnit } from '@muster/core';
+import type { LoadedUnit } from '@muster/core/interfaces/systemd';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 import { FakeSystemd } from '@muster/systemd';
 

@@ -1,4 +1,4 @@
-import { bumpRestartsOnMachines, bumpRestartCounter } from '@muster/core';
+import { bumpRestartsOnMachines, bumpRestartCounter } from '@muster/core/model/restart-counters';
 import { MemoryCluster, MemoryMachine } from '@muster/sim/in-memory/cluster';
 
 jest.setTimeout(120_000);

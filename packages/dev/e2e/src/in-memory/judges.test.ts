@@ -1,7 +1,10 @@
 import { renderStates } from '@muster/control/render/render';
 import { waitOutcome } from '@muster/control/units/wait-outcome';
-import { describeFailedOutcome, unitProgress } from '@muster/core';
-import type { HealthCheckState, Condition, UnitState } from '@muster/core';
+import type { HealthCheckState } from '@muster/core/model/check-state';
+import type { UnitState } from '@muster/core/model/unit-state';
+import { unitProgress } from '@muster/core/projects/unit-progress';
+import type { Condition } from '@muster/core/status/condition';
+import { describeFailedOutcome } from '@muster/core/status/failure-phrases';
 import { PlannedCluster } from '../../../../scheduler/src/testing/planned-cluster.ts';
 
 const stopped = { activeState: 'inactive', subState: 'dead' };

@@ -1,10 +1,6 @@
-import {
-  hashUnitFile,
-  parseUnitFile,
-  serializeUnitFile,
-  StoreUnavailableError,
-} from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import { StoreUnavailableError } from '@muster/core/runtime/errors';
+import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import {
   MemoryAssignmentStore,
   MemoryIdentityStore,

@@ -1,5 +1,6 @@
-import { clusterProblemsOf, StoreUntrustedError } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import { StoreUntrustedError } from '@muster/core/runtime/errors';
+import { clusterProblemsOf } from '@muster/core/status/problems';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { MemoryIdentityStore, MemoryStore, openRegistryOn } from '@muster/registry';
 import type { Registry } from '@muster/registry';
 import { translateEtcdError } from '../../../../registry/src/etcd/etcd-errors.ts';

@@ -1,4 +1,4 @@
-import { StoreUnavailableError, SystemdUnavailableError } from '@muster/core';
+import { StoreUnavailableError, SystemdUnavailableError } from '@muster/core/runtime/errors';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 
 const ttlMs = 8_000;

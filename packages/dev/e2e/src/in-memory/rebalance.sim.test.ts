@@ -1,4 +1,4 @@
-import type { Rebalance } from '@muster/core';
+import type { Rebalance } from '@muster/core/model/move';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 
 const sleeper = '[Service]\nExecStart=/bin/sleep infinity\n';

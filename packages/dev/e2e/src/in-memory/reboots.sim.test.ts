@@ -1,8 +1,9 @@
 import { writeCordon, requestDrain } from '@muster/control/machines/write-maintenance';
 import { renderOsUpdates } from '@muster/control/updates/render-updates';
 import { writeUpdateGroup } from '@muster/control/updates/write-group';
-import { recordVersion } from '@muster/core';
-import type { MachineOsStatus, RebootTask } from '@muster/core';
+import type { RebootTask } from '@muster/core/model/maintenance';
+import { recordVersion } from '@muster/core/model/releases';
+import type { MachineOsStatus } from '@muster/core/model/update';
 import type { UpdateGroupPatch, OsUpdatesBody } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';

@@ -1,6 +1,6 @@
-import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
-import type { DesiredState } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import type { DesiredState } from '@muster/core/model/unit';
+import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { eventKey, MemoryStore } from '@muster/registry';
 import { SimEtcd } from '@muster/sim/cluster/etcd';
 import { SimMachine } from '@muster/sim/cluster/machine';

@@ -1,4 +1,4 @@
-import { bumpRestartsOnMachines, bumpRestartCounter } from '@muster/core';
+import { bumpRestartsOnMachines, bumpRestartCounter } from '@muster/core/model/restart-counters';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
 

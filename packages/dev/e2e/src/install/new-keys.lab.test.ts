@@ -5,7 +5,7 @@
 import { copyFile, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Authorities } from '@muster/core';
+import type { Authorities } from '@muster/core/model/access';
 import { killAfterEachStep } from '@muster/lab/fixtures/fresh-machines';
 import { Lab, untilText } from '@muster/lab/lab';
 import { sequenceIn } from '@muster/lab/testing/sequence';

@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs';
 import { Command } from 'commander';
-import { clusterProblemCodes, clusterProblemsOf } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { clusterProblemCodes, clusterProblemsOf } from '@muster/core/status/problems';
 import { emptyAlertState, queueDueAlerts } from '../../../../alerts/src/plan-changes.ts';
 import { formatAlertBody } from '../../../../alerts/src/sender.ts';
 import { groupProblemsBySubject } from '../../../../alerts/src/subjects.ts';

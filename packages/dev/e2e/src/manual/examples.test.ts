@@ -1,7 +1,9 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { Command } from 'commander';
-import { checkUnitFile, parseUnitFile, unknownOptionWarnings } from '@muster/core';
+import { checkUnitFile } from '@muster/core/lint/check-unit-file';
+import { unknownOptionWarnings } from '@muster/core/options/requirements';
+import { parseUnitFile } from '@muster/core/unit-file/parser';
 import { verbSynonyms } from '../../../../musterctl/cli-base/src/args/habits.ts';
 import { createCommandContext } from '../../../../musterctl/cli-base/src/connection/create-context.ts';
 import { openTerminal } from '../../../../musterctl/cli-base/src/output/terminal.ts';

@@ -1,4 +1,4 @@
-import { buildHostNameTable } from '@muster/core';
+import { buildHostNameTable } from '@muster/core/names/name-table';
 import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
 import { ProjectCluster } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';

@@ -1,4 +1,4 @@
-import { backendsByRoute } from '@muster/core/routes';
+import { backendsByRoute } from '@muster/core/routes/backends';
 import { ProjectCluster, service, template } from './project-cluster.ts';
 
 let cluster: ProjectCluster;

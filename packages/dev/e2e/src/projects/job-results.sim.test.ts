@@ -1,6 +1,6 @@
 import { findClusterProblems } from '@muster/control/problems/find-problems';
-import { clusterProblemsOf } from '@muster/core';
-import type { TimerJobRun } from '@muster/core';
+import type { TimerJobRun } from '@muster/core/model/timer';
+import { clusterProblemsOf } from '@muster/core/status/problems';
 import { createExplainer } from '@muster/scheduler';
 import { ProjectCluster, service } from './project-cluster.ts';
 

@@ -1,6 +1,6 @@
 // suite: nightly
 import * as fc from 'fast-check';
-import type { DesiredState } from '@muster/core';
+import type { DesiredState } from '@muster/core/model/unit';
 import { fileOf, programIn, ProjectCluster, service, template } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';
 

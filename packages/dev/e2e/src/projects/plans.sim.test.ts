@@ -1,4 +1,4 @@
-import { isHolder } from '@muster/core';
+import { isHolder } from '@muster/core/model/assignment';
 import type { ProjectPlanBody, UnitWriteRequest } from '@muster/protocol';
 import * as fc from 'fast-check';
 import { ProjectCluster, service, template } from './project-cluster.ts';

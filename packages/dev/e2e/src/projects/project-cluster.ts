@@ -2,7 +2,7 @@ import { applyProject, planProject } from '@muster/control/projects/apply-projec
 import { renderRollout } from '@muster/control/projects/render-projects';
 import { planUnits } from '@muster/control/units/explain-units';
 import { writeUnits } from '@muster/control/units/write-units';
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type {
   ProjectAppliedBody,
   ProjectPlanBody,

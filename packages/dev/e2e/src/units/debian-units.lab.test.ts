@@ -2,7 +2,8 @@
 // suite: nightly
 import { lstatSync, readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseUnitFile, parseUnitName, serializeUnitFile, unitTypes } from '@muster/core';
+import { parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
+import { parseUnitName, unitTypes } from '@muster/core/unit-file/unit-name';
 import { Lab } from '@muster/lab/lab';
 import { differences, putFiles, readProperties } from './unit-properties.ts';
 import type { Properties } from './unit-properties.ts';

@@ -1,4 +1,5 @@
-import { bumpRestartCounter, SystemdUnavailableError } from '@muster/core';
+import { bumpRestartCounter } from '@muster/core/model/restart-counters';
+import { SystemdUnavailableError } from '@muster/core/runtime/errors';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
 

@@ -1,9 +1,11 @@
 // suite: quick
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
-import { parseRecord } from '@muster/core';
-import type { Assignment, ClusterSnapshot, ParseResult } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { Assignment } from '@muster/core/model/assignment';
+import { parseRecord } from '@muster/core/text/json-fields';
+import type { ParseResult } from '@muster/core/text/json-fields';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { readSamples } from '@muster/lab/samples/sample';
 import type { Sample, SampleFolder, SampleRecord } from '@muster/lab/samples/sample';
 import { eventKey, parseServerHealth } from '@muster/registry';

@@ -1,5 +1,5 @@
-import type { Prober } from '@muster/core';
-import type { VirtualClock } from '@muster/core/testing';
+import type { Prober } from '@muster/core/interfaces/prober';
+import type { VirtualClock } from '@muster/core/testing/virtual-clock';
 import type { SimMachine } from '../cluster/machine.ts';
 import type { Random } from '../random.ts';
 import type { Repertoire } from '../specs.ts';

@@ -1,4 +1,4 @@
-import { VirtualClock } from '@muster/core/testing';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import type { KeyEvent } from '@muster/registry';
 import { FakeSystemd } from '@muster/systemd';
 import { Checker } from './checker.ts';

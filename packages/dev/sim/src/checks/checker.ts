@@ -1,4 +1,4 @@
-import type { UnitCheckpoint } from '@muster/core';
+import type { UnitCheckpoint } from '@muster/core/interfaces/local-state';
 import { Runs } from '../changes/runs.ts';
 import { mayRepeat } from './last-job.ts';
 import type { LastJob } from './last-job.ts';

@@ -1,4 +1,4 @@
-import type { RescheduleHistory } from '@muster/core';
+import type { RescheduleHistory } from '@muster/core/model/assignment';
 import { canTake } from './can-take.ts';
 import type { ClusterView, Difference, Machine } from './can-take.ts';
 import { isRollingHeld, movesUnderWay } from './settled-moves.ts';

@@ -1,4 +1,6 @@
-import type { Clock, EtcdMember, Log } from '@muster/core';
+import type { EtcdMember } from '@muster/core/model/update';
+import type { Clock } from '@muster/core/runtime/clock';
+import type { Log } from '@muster/core/runtime/log';
 import { FailoverStore } from '@muster/registry';
 import type { MemberConnection, Store } from '@muster/registry';
 import type { SimEtcd } from './etcd.ts';

@@ -1,4 +1,4 @@
-import { VirtualClock } from '@muster/core/testing';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { MemoryStore, MemberUnavailableError } from '@muster/registry';
 import type { MemberConnection, Txn } from '@muster/registry';
 import { SimEtcd } from './etcd.ts';

@@ -1,5 +1,5 @@
-import type { Revision } from '@muster/core';
-import type { VirtualClock } from '@muster/core/testing';
+import type { Revision } from '@muster/core/model/unit';
+import type { VirtualClock } from '@muster/core/testing/virtual-clock';
 import type { MemoryStore } from '@muster/registry';
 import { SimMember } from './member.ts';
 import type { Random } from '../random.ts';

@@ -1,5 +1,5 @@
-import { SystemdUnavailableError } from '@muster/core';
-import type { VirtualClock } from '@muster/core/testing';
+import { SystemdUnavailableError } from '@muster/core/runtime/errors';
+import type { VirtualClock } from '@muster/core/testing/virtual-clock';
 import type { CallWrapper } from './process.ts';
 import type { Random } from '../random.ts';
 

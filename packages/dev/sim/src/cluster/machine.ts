@@ -1,6 +1,9 @@
 import type { Agent, ShutdownWaitResult } from '@muster/agent';
-import type { Log, Metadata, Prober, UnitCheckpoint } from '@muster/core';
-import type { VirtualClock } from '@muster/core/testing';
+import type { UnitCheckpoint } from '@muster/core/interfaces/local-state';
+import type { Prober } from '@muster/core/interfaces/prober';
+import type { Metadata } from '@muster/core/model/machine';
+import type { Log } from '@muster/core/runtime/log';
+import type { VirtualClock } from '@muster/core/testing/virtual-clock';
 import {
   MemoryAssignmentStore,
   MemoryIdentityStore,

@@ -1,4 +1,4 @@
-import type { VirtualClock } from '@muster/core/testing';
+import type { VirtualClock } from '@muster/core/testing/virtual-clock';
 import type { Random } from '../random.ts';
 
 export type Direction = 'to-store' | 'from-store';

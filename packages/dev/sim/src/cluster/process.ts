@@ -1,4 +1,4 @@
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
 
 /** Whether a process dies before it makes a call, or while the call is under way. */
 export type DeathAt = 'before' | 'after';

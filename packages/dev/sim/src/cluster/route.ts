@@ -1,5 +1,5 @@
-import type { Revision } from '@muster/core';
-import type { VirtualClock } from '@muster/core/testing';
+import type { Revision } from '@muster/core/model/unit';
+import type { VirtualClock } from '@muster/core/testing/virtual-clock';
 import type { SimEtcd } from './etcd.ts';
 import type { SimMember } from './member.ts';
 import { silenceMs } from './network.ts';

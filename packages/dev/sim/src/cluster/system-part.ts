@@ -1,6 +1,8 @@
 import type { Agent } from '@muster/agent';
-import { hasLease } from '@muster/core';
-import type { Clock, Log, Systemd } from '@muster/core';
+import type { Systemd } from '@muster/core/interfaces/systemd';
+import { hasLease } from '@muster/core/model/lease-term';
+import type { Clock } from '@muster/core/runtime/clock';
+import type { Log } from '@muster/core/runtime/log';
 import type { Registry } from '@muster/registry';
 import { RebootController, OsStateReporter, PackageInstaller, Rollback } from '@muster/updates';
 import type { PackageManager, PerBootOsState, UpdateUndo } from '@muster/updates';

@@ -1,4 +1,4 @@
-import type { DataPrice } from '@muster/core';
+import type { DataPrice } from '@muster/core/data/way-back';
 import type { Invariant } from '../checks/invariants.ts';
 import { dataUnit } from './disk.ts';
 import type { DataMachine, DataWorld } from './machines.ts';

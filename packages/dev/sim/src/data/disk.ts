@@ -1,5 +1,5 @@
-import { CommandFailedError } from '@muster/core';
-import type { FoundDirectory } from '@muster/core';
+import type { FoundDirectory } from '@muster/core/model/data-copy';
+import { CommandFailedError } from '@muster/core/runtime/command-errors';
 
 export const dataUnit = 'db.service';
 export const dataPath = '/var/lib/db';

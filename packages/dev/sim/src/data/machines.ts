@@ -1,6 +1,6 @@
 import type { DataMachines } from '@muster/control/data/machines';
-import { CommandFailedError } from '@muster/core';
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
+import { CommandFailedError } from '@muster/core/runtime/command-errors';
 import { ContactLostError, LockRefusedError } from '@muster/data';
 import type { DataScript, DataSteps } from '@muster/data';
 import type { MemoryMachine } from '../in-memory/cluster.ts';

@@ -7,8 +7,9 @@ import {
 import { requestDataUndo, requestGoBackToCopy } from '@muster/control/data/request-undo';
 import { findClusterProblems } from '@muster/control/problems/find-problems';
 import { writeUnits } from '@muster/control/units/write-units';
-import { wayBackOf } from '@muster/core';
-import type { ClusterSnapshot, WayBackStep } from '@muster/core';
+import { wayBackOf } from '@muster/core/data/way-back';
+import type { WayBackStep } from '@muster/core/data/way-back';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { chooseSnapshot } from '@muster/data';
 import { dataUnit } from './disk.ts';
 import { clusterName } from './repository.ts';

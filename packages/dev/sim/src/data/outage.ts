@@ -1,7 +1,8 @@
 import { requestDataOperation } from '@muster/control/data/request-operation';
 import { requestDataUndo } from '@muster/control/data/request-undo';
-import { wayBackOf } from '@muster/core';
-import type { DataOperation, WayBackStep } from '@muster/core';
+import { wayBackOf } from '@muster/core/data/way-back';
+import type { WayBackStep } from '@muster/core/data/way-back';
+import type { DataOperation } from '@muster/core/model/data-operation';
 import { dataUnit } from './disk.ts';
 import type { DataMachine } from './machines.ts';
 import type { Operator } from './operator.ts';

@@ -1,7 +1,9 @@
 import type { PlanningWriteContext } from '@muster/control/common/context';
 import type { DataOperationContext } from '@muster/control/data/leader-cluster';
-import { backupUnitsOf, MusterError } from '@muster/core';
-import type { ClusterSnapshot, DataOperation } from '@muster/core';
+import { backupUnitsOf } from '@muster/core/data/backup-names';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { DataOperation } from '@muster/core/model/data-operation';
+import { MusterError } from '@muster/core/runtime/errors';
 import { summarizeSnapshots } from '@muster/data';
 import { createExplainer } from '@muster/scheduler';
 import type { Invariant, Violation } from '../checks/invariants.ts';

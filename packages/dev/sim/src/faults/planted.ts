@@ -1,10 +1,6 @@
-import type {
-  LeaderCampaign,
-  Leadership,
-  Maintenance,
-  PackageUpdates,
-  PlacementChange,
-} from '@muster/core';
+import type { LeaderCampaign, Leadership, PlacementChange } from '@muster/core/interfaces/leadership';
+import type { Maintenance } from '@muster/core/model/maintenance';
+import type { PackageUpdates } from '@muster/core/model/package-updates';
 
 /** A defect that a test plants in muster, to show that an invariant notices it. */
 export type Defect = (change: PlacementChange) => PlacementChange;

@@ -1,4 +1,4 @@
-import type { Digest } from '@muster/core/files';
+import type { Digest } from '@muster/core/model/bundle';
 import { bundleDigestsInText } from '@muster/provision';
 import type { KeyEvent } from '@muster/registry';
 import type { Disk } from './disk.ts';

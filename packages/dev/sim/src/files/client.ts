@@ -2,7 +2,7 @@ import { rankReplicasForUpload } from '@muster/control/files/holders';
 import { storeAndReplicateBundle } from '@muster/control/files/keep-bundle';
 import { applyProject } from '@muster/control/projects/apply-project';
 import { destroyUnits } from '@muster/control/units/destroy-units';
-import type { Manifest } from '@muster/core/files';
+import type { Manifest } from '@muster/core/files/manifest';
 import { MemoryBundleStore } from '@muster/files';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import type { Registry } from '@muster/registry';

@@ -1,6 +1,7 @@
 import { setMaxListeners } from 'node:events';
-import type { CachedAssignments } from '@muster/core';
-import type { Digest, BundleStore, ServedBundles } from '@muster/core/files';
+import type { BundleStore, ServedBundles } from '@muster/core/interfaces/bundle-store';
+import type { CachedAssignments } from '@muster/core/interfaces/local-state';
+import type { Digest } from '@muster/core/model/bundle';
 import { MemoryBundleStore } from '@muster/files';
 import { assignedBundles, LocalBundleManager, bundleDigestsInText } from '@muster/provision';
 import type { BundleTimestampsByDigest, MachineBundlesOptions } from '@muster/provision';

@@ -1,4 +1,4 @@
-import type { Digest } from '@muster/core/files';
+import type { Digest } from '@muster/core/model/bundle';
 import type { Invariant } from '../checks/invariants.ts';
 import { isGlobal } from './checker.ts';
 import type { Disk } from './disk.ts';

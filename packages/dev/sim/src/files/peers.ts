@@ -1,6 +1,8 @@
-import { NotFoundError } from '@muster/core';
-import type { Clock } from '@muster/core';
-import type { Digest, FileSelection, ServedBundles } from '@muster/core/files';
+import type { FileSelection } from '@muster/core/files/selection';
+import type { ServedBundles } from '@muster/core/interfaces/bundle-store';
+import type { Digest } from '@muster/core/model/bundle';
+import type { Clock } from '@muster/core/runtime/clock';
+import { NotFoundError } from '@muster/core/runtime/errors';
 import type { MachineBundlesOptions } from '@muster/provision';
 import type { SimProcess } from '../cluster/process.ts';
 import type { Random } from '../random.ts';

@@ -1,5 +1,5 @@
-import type { Digest } from '@muster/core/files';
-import type { AcmeOrderRetryState, Route } from '@muster/core/routes';
+import type { Digest } from '@muster/core/model/bundle';
+import type { AcmeOrderRetryState, Route } from '@muster/core/model/route';
 import type { KeyEvent } from '@muster/registry';
 import { bundlesOf } from './releases.ts';
 

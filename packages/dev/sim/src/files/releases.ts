@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
-import { makeManifest } from '@muster/core/files';
-import type { Digest, Manifest } from '@muster/core/files';
+import { makeManifest } from '@muster/core/files/manifest';
+import type { Manifest } from '@muster/core/files/manifest';
+import type { Digest } from '@muster/core/model/bundle';
 
 /** One version of the program of all units. */
 export interface Release {

@@ -1,4 +1,4 @@
-import { VirtualClock } from '@muster/core/testing';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { MemoryStore } from '@muster/registry';
 import { FakeProber } from '@muster/systemd';
 import type { Violation } from '../checks/invariants.ts';

@@ -1,5 +1,6 @@
-import type { Clock, StoreConnectivity } from '@muster/core';
-import type { VirtualClock } from '@muster/core/testing';
+import type { StoreConnectivity } from '@muster/core/interfaces/leadership';
+import type { Clock } from '@muster/core/runtime/clock';
+import type { VirtualClock } from '@muster/core/testing/virtual-clock';
 
 export const minuteMs = 60_000;
 export const hourMs = 60 * minuteMs;

@@ -1,7 +1,9 @@
 import type { Agent } from '@muster/agent';
-import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
-import type { DesiredState, Unit, RestartCounters, UnitState } from '@muster/core';
-import { VirtualClock } from '@muster/core/testing';
+import type { RestartCounters } from '@muster/core/model/restart-counters';
+import type { DesiredState, Unit } from '@muster/core/model/unit';
+import type { UnitState } from '@muster/core/model/unit-state';
+import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import {
   eventKey,
   MemoryAssignmentStore,

@@ -1,6 +1,7 @@
-import type { ClusterSnapshot } from '@muster/core';
-import { activeBackends, backendsByRoute, noTraffic, sumTraffic } from '@muster/core/routes';
-import type { CopyTraffic } from '@muster/core/routes';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { noTraffic, sumTraffic } from '@muster/core/model/traffic';
+import type { CopyTraffic } from '@muster/core/model/traffic';
+import { activeBackends, backendsByRoute } from '@muster/core/routes/backends';
 import type { MemoryCluster } from './cluster.ts';
 
 /** Stands in for one proxy, which sends requests to each serving copy between two polls. */

@@ -1,4 +1,4 @@
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
 import type { UndoRefusal, UndoStatus, UpdateUndo } from '@muster/updates';
 
 /** The real guard waits ten minutes. This is still longer than the leader waits for a machine. */

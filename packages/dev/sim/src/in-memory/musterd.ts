@@ -10,22 +10,18 @@ import {
   waitForUnitsAtShutdown,
 } from '@muster/agent';
 import type { CredentialDiskStore, ProxyConfigUpdater, ShutdownWaitResult } from '@muster/agent';
-import { DuplicateMachineError } from '@muster/core';
-import type {
-  LeaderCampaign,
-  AssignmentDiskStore,
-  Clock,
-  ContainerRuntime,
-  LeaseDiskStore,
-  Log,
-  Metadata,
-  CheckpointStore,
-  Prober,
-  Systemd,
-} from '@muster/core';
-import type { BundleProvider, BundleMountHost } from '@muster/core/files';
-import type { KeptUnitFileStore } from '@muster/core/recovery';
-import type { NumberMapStore } from '@muster/core/routes';
+import type { BundleProvider, BundleMountHost } from '@muster/core/interfaces/bundle-store';
+import type { ContainerRuntime } from '@muster/core/interfaces/containers';
+import type { LeaderCampaign } from '@muster/core/interfaces/leadership';
+import type { AssignmentDiskStore, LeaseDiskStore, CheckpointStore } from '@muster/core/interfaces/local-state';
+import type { Prober } from '@muster/core/interfaces/prober';
+import type { Systemd } from '@muster/core/interfaces/systemd';
+import type { NumberMapStore } from '@muster/core/interfaces/unit-ports';
+import type { Metadata } from '@muster/core/model/machine';
+import type { KeptUnitFileStore } from '@muster/core/recovery/kept';
+import type { Clock } from '@muster/core/runtime/clock';
+import { DuplicateMachineError } from '@muster/core/runtime/errors';
+import type { Log } from '@muster/core/runtime/log';
 import { MemoryKeptFiles } from '@muster/registry';
 import type { MachineSelfReport, Registry } from '@muster/registry';
 import { Scheduler } from '@muster/scheduler';

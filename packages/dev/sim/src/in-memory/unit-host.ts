@@ -1,4 +1,4 @@
-import type { BundleMountHost } from '@muster/core/files';
+import type { BundleMountHost } from '@muster/core/interfaces/bundle-store';
 import type { FakeSystemd } from '@muster/systemd';
 
 /** Returns the host of a systemd in memory, on which bundles can be mounted anywhere. */

@@ -1,6 +1,6 @@
-import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
-import type { DesiredState } from '@muster/core';
-import { previewRestoreAcceptance } from '@muster/core/recovery';
+import { previewRestoreAcceptance } from '@muster/core/acceptance/preview';
+import type { DesiredState } from '@muster/core/model/unit';
+import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import { RestoredCluster } from './restored-cluster.ts';
 import type { Backup } from './restored-cluster.ts';
 

@@ -1,5 +1,6 @@
-import { bumpRestartCounter, hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
-import { previewRestoreAcceptance } from '@muster/core/recovery';
+import { previewRestoreAcceptance } from '@muster/core/acceptance/preview';
+import { bumpRestartCounter } from '@muster/core/model/restart-counters';
+import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import { RestoredCluster } from './restored-cluster.ts';
 import type { Backup } from './restored-cluster.ts';
 

@@ -1,5 +1,7 @@
-import { bumpRestartCounter, hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
-import type { DesiredState, Unit, UnitWrite } from '@muster/core';
+import type { UnitWrite } from '@muster/core/interfaces/unit-registry';
+import { bumpRestartCounter } from '@muster/core/model/restart-counters';
+import type { DesiredState, Unit } from '@muster/core/model/unit';
+import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import type { Random } from '../random.ts';
 import type { RestoredCluster } from './restored-cluster.ts';
 

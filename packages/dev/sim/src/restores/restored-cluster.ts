@@ -1,6 +1,7 @@
-import type { ClusterSnapshot } from '@muster/core';
-import { keptCopies, previewRestoreAcceptance } from '@muster/core/recovery';
-import type { RestoreHoldState, Restore } from '@muster/core/recovery';
+import { previewRestoreAcceptance } from '@muster/core/acceptance/preview';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { RestoreHoldState, Restore } from '@muster/core/recovery/restore';
+import { keptCopies } from '@muster/core/status/kept-copies';
 import type { MemoryStore } from '@muster/registry';
 import { MemoryCluster } from '../in-memory/cluster.ts';
 import type { MemoryMachine } from '../in-memory/cluster.ts';

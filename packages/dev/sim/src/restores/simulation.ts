@@ -1,4 +1,6 @@
-import { isRestorePending, keptCopies, previewRestoreAcceptance } from '@muster/core/recovery';
+import { previewRestoreAcceptance } from '@muster/core/acceptance/preview';
+import { isRestorePending } from '@muster/core/recovery/restore';
+import { keptCopies } from '@muster/core/status/kept-copies';
 import type { MemoryMachine } from '../in-memory/cluster.ts';
 import type { Invariant, Violation } from '../checks/invariants.ts';
 import { Random } from '../random.ts';

@@ -1,7 +1,7 @@
 // suite: nightly
 import { applyProject } from '@muster/control/projects/apply-project';
 import { destroyUnits } from '@muster/control/units/destroy-units';
-import { previewRestoreAcceptance } from '@muster/core/recovery';
+import { previewRestoreAcceptance } from '@muster/core/acceptance/preview';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import { RestoredCluster } from './restored-cluster.ts';

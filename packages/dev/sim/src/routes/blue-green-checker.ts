@@ -1,4 +1,4 @@
-import { isSurgeName, withoutSurgePrefix } from '@muster/core';
+import { isSurgeName, withoutSurgePrefix } from '@muster/core/unit-file/surge-name';
 import { backendNameOf } from '@muster/ingress';
 import { serversOf } from './haproxy.ts';
 import type { RoutesScene, Site } from './scene.ts';

@@ -1,5 +1,5 @@
-import { isSurgeName } from '@muster/core';
-import type { LeaderCampaign, Leadership } from '@muster/core';
+import type { LeaderCampaign, Leadership } from '@muster/core/interfaces/leadership';
+import { isSurgeName } from '@muster/core/unit-file/surge-name';
 import { createExplainer } from '@muster/scheduler';
 import { requestForMachine } from '../machine-requests.ts';
 import {

@@ -1,6 +1,6 @@
 import { deepStrictEqual } from 'node:assert';
 import { applyProject } from '@muster/control/projects/apply-project';
-import { isSurgeName } from '@muster/core';
+import { isSurgeName } from '@muster/core/unit-file/surge-name';
 import { backendNameOf } from '@muster/ingress';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
 import type {
   HaproxyCommand,
   HaproxyDriver,

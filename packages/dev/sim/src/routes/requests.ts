@@ -1,7 +1,7 @@
 import { applyProject } from '@muster/control/projects/apply-project';
 import { destroyUnits } from '@muster/control/units/destroy-units';
-import { messageOf, MusterError } from '@muster/core';
-import type { UnitRegistry } from '@muster/core';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import { messageOf, MusterError } from '@muster/core/runtime/errors';
 import { createExplainer } from '@muster/scheduler';
 import { request } from '../client.ts';
 import { requestForMachine } from '../machine-requests.ts';

@@ -1,7 +1,7 @@
 import { applyProject } from '@muster/control/projects/apply-project';
 import { renderRollout } from '@muster/control/projects/render-projects';
-import { messageOf } from '@muster/core';
-import type { UnitRegistry } from '@muster/core';
+import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
+import { messageOf } from '@muster/core/runtime/errors';
 import type { ProjectApplyRequest, RolloutBody } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import { requestForMachine } from '../machine-requests.ts';

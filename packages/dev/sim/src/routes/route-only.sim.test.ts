@@ -1,6 +1,6 @@
 import { renderRollout } from '@muster/control/projects/render-projects';
-import { buildHostNameTable } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import { buildHostNameTable } from '@muster/core/names/name-table';
 import { createExplainer } from '@muster/scheduler';
 import { simulate } from '../simulation.ts';
 import { firstRouteOnlySeed } from '../specs.ts';

@@ -1,5 +1,5 @@
 // suite: nightly
-import type { LeaderCampaign } from '@muster/core';
+import type { LeaderCampaign } from '@muster/core/interfaces/leadership';
 import { withDefect } from '../faults/planted.ts';
 import type { Defect } from '../faults/planted.ts';
 import { requestForMachine } from '../machine-requests.ts';

@@ -1,4 +1,4 @@
-import type { VirtualClock } from '@muster/core/testing';
+import type { VirtualClock } from '@muster/core/testing/virtual-clock';
 import type { MemoryStore } from '@muster/registry';
 import type { FakeProber } from '@muster/systemd';
 import type { Invariant } from '../checks/invariants.ts';

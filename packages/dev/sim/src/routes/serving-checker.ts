@@ -1,4 +1,4 @@
-import { templateOf } from '@muster/core';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import type { RoutesScene } from './scene.ts';
 import { routesIn } from './units.ts';
 

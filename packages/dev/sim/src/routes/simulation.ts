@@ -1,5 +1,5 @@
 import { credentialFetcherForEtcd } from '@muster/agent';
-import { VirtualClock } from '@muster/core/testing';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { CertificateController, ProxyController } from '@muster/ingress';
 import type { CertificateIssuers } from '@muster/ingress';
 import { eventKey, MemoryStore } from '@muster/registry';

@@ -1,4 +1,4 @@
-import type { UnitCheckpoint } from '@muster/core';
+import type { UnitCheckpoint } from '@muster/core/interfaces/local-state';
 import type { RoutesScene, Site } from './scene.ts';
 import { proxyUnit, stemOf, workerStems } from './units.ts';
 

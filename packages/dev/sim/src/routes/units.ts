@@ -1,4 +1,4 @@
-import { withoutSurgePrefix } from '@muster/core';
+import { withoutSurgePrefix } from '@muster/core/unit-file/surge-name';
 import type { Random } from '../random.ts';
 
 export const proxyUnit = 'proxy.service';

@@ -1,4 +1,4 @@
-import type { FileSource } from '@muster/core/files';
+import type { FileSource } from '@muster/core/files/sources';
 import type { DirectoryProblem, DirectoryUnit } from '@muster/project-files';
 import type { BuildJob } from '@muster/protocol';
 import type { LocalBundle } from '../files/local-bundle.ts';

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { join, posix, relative, resolve, sep } from 'node:path';
-import { tryOrNull } from '@muster/core';
+import { tryOrNull } from '@muster/core/runtime/errors';
 import { findRepositoryRoot, listIgnoredByGit, musterYamlFileName } from '@muster/project-files';
 import type { FileLocation } from '@muster/project-files';
 import { TransferProgress } from '@muster/cli-base/output/transfer-progress';

@@ -1,12 +1,8 @@
 import { sourcesMountPoint } from '@muster/builds/run-builder';
-import { serializeUnitFile } from '@muster/core';
-import {
-  fileSourceName,
-  readFileSources,
-  sourcesForArchitecture,
-  sourcesWithDigests,
-} from '@muster/core/files';
-import type { FileSource } from '@muster/core/files';
+import { sourcesForArchitecture, sourcesWithDigests } from '@muster/core/files/bundle-lines';
+import { fileSourceName, readFileSources } from '@muster/core/files/sources';
+import type { FileSource } from '@muster/core/files/sources';
+import { serializeUnitFile } from '@muster/core/unit-file/parser';
 import { DirectoryError } from '@muster/project-files';
 import type { BuildSettings, DirectoryUnit } from '@muster/project-files';
 import { CommandFailedError } from '@muster/cli-base/args/errors';

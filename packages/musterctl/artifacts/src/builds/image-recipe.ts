@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
 import { posix, resolve } from 'node:path';
 import { imageOutputPath, uniqueArgument } from '@muster/builds/image-command';
-import { messageOf } from '@muster/core';
-import type { FileSource } from '@muster/core/files';
+import type { FileSource } from '@muster/core/files/sources';
+import { messageOf } from '@muster/core/runtime/errors';
 import { escapeIgnorePattern } from '@muster/files/sources/ignore-rules';
 import type { FileSourceLocator } from '@muster/files/sources/listing';
 import {

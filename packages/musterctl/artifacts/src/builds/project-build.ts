@@ -1,7 +1,8 @@
 import { imageBuildMachines } from '@muster/builds/choose-machine';
 import { imagesOnlyForAdmins } from '@muster/builds/run-build';
-import { escapeControls } from '@muster/core';
-import type { Digest, FileSource } from '@muster/core/files';
+import type { FileSource } from '@muster/core/files/sources';
+import type { Digest } from '@muster/core/model/bundle';
+import { escapeControls } from '@muster/core/text/printable';
 import { DirectoryError, formatProblem } from '@muster/project-files';
 import type { BuildSettings, DirectoryUnit, ImageSettings } from '@muster/project-files';
 import type { MachineBody } from '@muster/protocol';

@@ -1,7 +1,9 @@
 import { hash } from 'node:crypto';
 import { basename, dirname } from 'node:path';
-import { escapeControls, messageOf, templateOrName } from '@muster/core';
-import type { Digest } from '@muster/core/files';
+import type { Digest } from '@muster/core/model/bundle';
+import { messageOf } from '@muster/core/runtime/errors';
+import { escapeControls } from '@muster/core/text/printable';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import { DirectoryError } from '@muster/project-files';
 import type { SelectedDeployment } from '@muster/project-files';
 import { CommandFailedError } from '@muster/cli-base/args/errors';

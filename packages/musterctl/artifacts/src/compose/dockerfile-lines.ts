@@ -1,12 +1,8 @@
 import { hash } from 'node:crypto';
 import { basename, isAbsolute, join, posix, relative, resolve, sep } from 'node:path';
-import {
-  dockerfileSourceOf,
-  getOrCreate,
-  neededImages,
-  requestedPlatformOf,
-  serializeUnitFile,
-} from '@muster/core';
+import { dockerfileSourceOf, neededImages, requestedPlatformOf } from '@muster/core/quadlet/images';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { serializeUnitFile } from '@muster/core/unit-file/parser';
 import type { FileSourceLocator } from '@muster/files/sources/listing';
 import type {
   DirectoryProblem,

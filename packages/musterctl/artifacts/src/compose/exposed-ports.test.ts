@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { makeManifest } from '@muster/core/files';
+import { makeManifest } from '@muster/core/files/manifest';
 import type { DirectoryUnit } from '@muster/project-files';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { warnOfUnexposedPorts } from './exposed-ports.ts';

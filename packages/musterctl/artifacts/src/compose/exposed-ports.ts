@@ -1,6 +1,7 @@
 import { json } from 'node:stream/consumers';
 import { Readable } from 'node:stream';
-import { escapeControls, templateOrName } from '@muster/core';
+import { escapeControls } from '@muster/core/text/printable';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import type { DirectoryUnit } from '@muster/project-files';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import type { LocalBundle } from '../files/local-bundle.ts';

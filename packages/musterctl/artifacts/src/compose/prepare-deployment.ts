@@ -1,6 +1,8 @@
 import { cpSync, existsSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { escapeControls, lastOption, serializeUnitFile, unitFactsOf } from '@muster/core';
+import { escapeControls } from '@muster/core/text/printable';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
+import { lastOption, serializeUnitFile } from '@muster/core/unit-file/parser';
 import {
   composeTargetName,
   DirectoryError,

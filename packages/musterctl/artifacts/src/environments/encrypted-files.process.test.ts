@@ -1,4 +1,4 @@
-import { recordVersion } from '@muster/core';
+import { recordVersion } from '@muster/core/model/releases';
 import { writeFiles } from '@muster/project-files/testing';
 import { m1, simple, useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';
 

@@ -1,6 +1,9 @@
 import { isAbsolute, relative } from 'node:path';
-import { checkUnitName, groupBy, reservedNameProblem, serializeUnitFile } from '@muster/core';
-import { bundlesNamedIn } from '@muster/core/files';
+import { bundlesNamedIn } from '@muster/core/files/bundle-lines';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { serializeUnitFile } from '@muster/core/unit-file/parser';
+import { reservedNameProblem } from '@muster/core/unit-file/reserved-names';
+import { checkUnitName } from '@muster/core/unit-file/unit-name';
 import type {
   DirectoryProblem,
   DirectoryUnit,

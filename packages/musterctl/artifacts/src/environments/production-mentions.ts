@@ -1,4 +1,4 @@
-import { withDefaultSuffix, templateOrName } from '@muster/core';
+import { withDefaultSuffix, templateOrName } from '@muster/core/unit-file/unit-name';
 import type { Environment } from '@muster/project-files';
 import { qualifiedName, renameManagedPaths } from '@muster/project-files';
 

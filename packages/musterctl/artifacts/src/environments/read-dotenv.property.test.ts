@@ -1,6 +1,7 @@
 import { parse } from 'dotenv';
 import * as fc from 'fast-check';
-import { checkEnvironmentFile, mergeVariables, variableNamesIn } from '@muster/core';
+import { mergeVariables, variableNamesIn } from '@muster/core/projects/project-variables';
+import { checkEnvironmentFile } from '@muster/core/unit-file/environment-file';
 import { readDotenv } from './read-dotenv.ts';
 
 const signs = Array.from('\'"`\\#$%=:; \t\n\r\u00a0\u2028\ufeffü😀');

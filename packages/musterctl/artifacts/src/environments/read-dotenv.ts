@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { variableProblem } from '@muster/core';
+import { variableProblem } from '@muster/core/projects/project-variables';
 
 /*
  * This reader gives the values of the dotenv package, but refuses the lines of which dotenv

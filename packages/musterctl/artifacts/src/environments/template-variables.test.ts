@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { splitArguments, templateVariables } from '@muster/core';
+import { templateVariables } from '@muster/core/projects/project-variables';
+import { splitArguments } from '@muster/core/quadlet/images';
 
 test('an import leaves out every variable that it could override in a template', () => {
   const root = resolve(import.meta.dirname, '../../../new-project/templates');

@@ -1,4 +1,5 @@
-import { escapeControls, pluralize } from '@muster/core';
+import { escapeControls } from '@muster/core/text/printable';
+import { pluralize } from '@muster/core/text/quantities';
 import {
   excerptAroundDifference,
   shorten,

@@ -1,5 +1,6 @@
-import { comparePaths } from '@muster/core/files';
-import type { Digest, Manifest, ManifestEntry, BundleSize } from '@muster/core/files';
+import { comparePaths } from '@muster/core/files/manifest';
+import type { Manifest, ManifestEntry } from '@muster/core/files/manifest';
+import type { Digest, BundleSize } from '@muster/core/model/bundle';
 
 /** The old and new bundle at one destination of a unit. A digest is null if there is no bundle. */
 export interface BundleDigestPair {

@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
-import { makeManifest, selectedFiles } from '@muster/core/files';
-import type { FileEntry, Manifest, ManifestEntry } from '@muster/core/files';
+import { makeManifest } from '@muster/core/files/manifest';
+import type { FileEntry, Manifest, ManifestEntry } from '@muster/core/files/manifest';
+import { selectedFiles } from '@muster/core/files/selection';
 import { gzipFileStream } from '@muster/files';
 import { changedBundlePairs } from '@muster/deploy/projects/plan-files';
 import { bundleChangeLines } from './change-lines.ts';

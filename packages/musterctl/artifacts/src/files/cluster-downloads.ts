@@ -1,8 +1,9 @@
 import { ApiError, UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { escapeControls } from '@muster/core';
-import { npmTarballUrl } from '@muster/core/files';
-import type { Digest, FileSource } from '@muster/core/files';
+import { npmTarballUrl } from '@muster/core/files/sources';
+import type { FileSource } from '@muster/core/files/sources';
+import type { Digest } from '@muster/core/model/bundle';
+import { escapeControls } from '@muster/core/text/printable';
 import type { DirectoryUnit } from '@muster/project-files';
 import type { DownloadLine } from '@muster/protocol';
 import type { Terminal } from '@muster/cli-base/output/terminal';

@@ -9,7 +9,7 @@ import { createServer } from 'node:https';
 import type { Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import path from 'node:path';
-import { bundlesNamedIn } from '@muster/core/files';
+import { bundlesNamedIn } from '@muster/core/files/bundle-lines';
 import { makeTls } from '../../../../api/src/testing/make-tls.ts';
 import { ApiProxy } from '../../../cli/src/testing/api-proxy.ts';
 import { m1, simple, useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';

@@ -1,6 +1,8 @@
-import { optionsWithLineNumbers, serializeUnitFile, UnitFileSyntaxError } from '@muster/core';
-import { isBundleOption, readFileSources } from '@muster/core/files';
-import type { Digest } from '@muster/core/files';
+import { isBundleOption } from '@muster/core/files/bundle-lines';
+import { readFileSources } from '@muster/core/files/sources';
+import type { Digest } from '@muster/core/model/bundle';
+import { UnitFileSyntaxError } from '@muster/core/runtime/errors';
+import { optionsWithLineNumbers, serializeUnitFile } from '@muster/core/unit-file/parser';
 import { DirectoryError, formatProblem, mergeDropInOptions } from '@muster/project-files';
 import type {
   DirectoryProblem,

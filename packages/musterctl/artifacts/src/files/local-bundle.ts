@@ -1,4 +1,6 @@
-import type { Digest, FileEntry, FileSource, Manifest } from '@muster/core/files';
+import type { FileEntry, Manifest } from '@muster/core/files/manifest';
+import type { FileSource } from '@muster/core/files/sources';
+import type { Digest } from '@muster/core/model/bundle';
 import type { FileChunkReader } from '@muster/files';
 import type { ProgramFile } from '@muster/files/sources/foreign-programs';
 

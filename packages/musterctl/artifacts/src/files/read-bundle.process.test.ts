@@ -15,7 +15,7 @@ import path from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { packBackup } from '@muster/cluster-backup';
-import { bundleLimits } from '@muster/core/files';
+import { bundleLimits } from '@muster/core/files/manifest';
 import { namesIn, quietTerminal, readSource } from '../testing/read-source.ts';
 import { writeFiles } from '@muster/project-files/testing';
 import type { Files } from '@muster/project-files/testing';

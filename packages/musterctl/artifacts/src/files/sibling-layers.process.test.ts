@@ -1,5 +1,5 @@
 import { createApiClient } from '@muster/client';
-import { bundlesNamedIn } from '@muster/core/files';
+import { bundlesNamedIn } from '@muster/core/files/bundle-lines';
 import { writeFiles } from '@muster/project-files/testing';
 import { m1, simple, useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';
 

@@ -1,6 +1,6 @@
 import { posix, relative, resolve, sep } from 'node:path';
-import type { UnitFile } from '@muster/core';
-import type { ManifestEntry } from '@muster/core/files';
+import type { ManifestEntry } from '@muster/core/files/manifest';
+import type { UnitFile } from '@muster/core/unit-file/parser';
 import { musterYamlFileName } from '@muster/project-files';
 import type { LocalBundle } from './local-bundle.ts';
 

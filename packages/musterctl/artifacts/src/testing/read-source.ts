@@ -1,4 +1,5 @@
-import type { FileSource, Manifest } from '@muster/core/files';
+import type { Manifest } from '@muster/core/files/manifest';
+import type { FileSource } from '@muster/core/files/sources';
 import type { FileSourceLocator } from '@muster/files/sources/listing';
 import type { LocalBundle } from '../files/local-bundle.ts';
 import { FileSourceReader } from '../files/source-reader.ts';

@@ -1,5 +1,5 @@
-import { clusterSettingEntries } from '@muster/core';
-import type { SettingValues } from '@muster/core';
+import { clusterSettingEntries } from '@muster/core/model/cluster-settings';
+import type { SettingValues } from '@muster/core/model/cluster-settings';
 import { UsageError } from './errors.ts';
 
 /** Each setting as `KEY=VALUE`: all its values, or the placeholder of a list's item. */

@@ -1,7 +1,7 @@
-import { CommandFailedError } from '@muster/core';
+import { CommandFailedError } from '@muster/core/runtime/command-errors';
 import type { ProgramName } from './program-name.ts';
 
-export { CommandFailedError, UsageError } from '@muster/core';
+export { CommandFailedError, UsageError } from '@muster/core/runtime/command-errors';
 
 /** There was nothing to do, which is not a failure. The program ends with status 0. */
 export class NothingToDoError extends Error {

@@ -1,4 +1,4 @@
-import { maxUnitsPerRequest } from '@muster/core';
+import { maxUnitsPerRequest } from '@muster/core/unit-file/size-limits';
 import { UsageError } from './errors.ts';
 
 /**

@@ -1,5 +1,6 @@
 import { InvalidArgumentError } from 'commander';
-import { parseTimeSpan, projectNamePattern } from '@muster/core';
+import { projectNamePattern } from '@muster/core/model/project';
+import { parseTimeSpan } from '@muster/core/text/time-span';
 
 /** @throws {InvalidArgumentError} */
 export function parseCount(text: string): number {

@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { version } from '@muster/core';
+import { version } from '@muster/core/runtime/version';
 
 /**
  * The name by which this program was called. As `fleetctl` it accepts fleetctl's options and

@@ -1,6 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
-import { decodeLeniently, maxCredentialBytes } from '@muster/core';
+import { maxCredentialBytes } from '@muster/core/model/credential';
+import { decodeLeniently } from '@muster/core/text/decode-text';
 import { describeFsError } from '@muster/project-files';
 import { InterruptedError, UsageError } from './errors.ts';
 

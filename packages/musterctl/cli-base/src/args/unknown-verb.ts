@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { closestWordWithin } from '@muster/core';
+import { closestWordWithin } from '@muster/core/text/suggestions';
 import { UsageError } from './errors.ts';
 
 /** These verbs change nothing, so it does no harm to suggest one that the user did not mean. */

@@ -2,7 +2,7 @@ import { userInfo } from 'node:os';
 import type { Command } from 'commander';
 import { createApiClient } from '@muster/client';
 import type { ApiClient, ApiClientOptions, ConnectionTarget } from '@muster/client';
-import { tryOrNull } from '@muster/core';
+import { tryOrNull } from '@muster/core/runtime/errors';
 import { caFingerprintOf } from '@muster/trust';
 import { UsageError } from '../args/errors.ts';
 import { printData } from '../output/print-data.ts';

@@ -1,7 +1,8 @@
 import { accessSync, constants, existsSync } from 'node:fs';
 import path from 'node:path';
 import type { ClientTls } from '@muster/client';
-import { decodeLeniently, succeeds } from '@muster/core';
+import { succeeds } from '@muster/core/runtime/errors';
+import { decodeLeniently } from '@muster/core/text/decode-text';
 import { describeFsError, readFileWithLimit } from '@muster/project-files';
 import { UsageError } from '../args/errors.ts';
 import type { ProgramName } from '../args/program-name.ts';

@@ -1,6 +1,7 @@
 import { UnreachableError } from '@muster/client';
 import type { ApiClient, JournalOptions } from '@muster/client';
-import { linkSignals, realTimer } from '@muster/core';
+import { linkSignals } from '@muster/core/runtime/signals';
+import { realTimer } from '@muster/core/runtime/timeout';
 import type { Terminal } from '../output/terminal.ts';
 import { isUnavailableError } from './api-errors.ts';
 

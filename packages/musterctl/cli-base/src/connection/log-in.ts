@@ -7,7 +7,7 @@ import {
   WrongClusterError,
 } from '@muster/client';
 import type { ServerRoute } from '@muster/client';
-import { escapeControls } from '@muster/core';
+import { escapeControls } from '@muster/core/text/printable';
 import { createKey, splitJoinToken, describeRole } from '@muster/trust';
 import { CommandFailedError, UsageError } from '../args/errors.ts';
 import type { Terminal } from '../output/terminal.ts';

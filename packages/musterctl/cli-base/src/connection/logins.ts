@@ -3,7 +3,8 @@ import { homedir } from 'node:os';
 import path from 'node:path';
 import { createApiClient } from '@muster/client';
 import type { ApiClientOptions, ConnectionTarget } from '@muster/client';
-import { manualPage, succeeds, tryOrNull } from '@muster/core';
+import { succeeds, tryOrNull } from '@muster/core/runtime/errors';
+import { manualPage } from '@muster/core/runtime/manual';
 import { describeFsError, readFileWithLimit } from '@muster/project-files';
 import type { IssuedCertificates } from '@muster/protocol';
 import {

@@ -1,8 +1,8 @@
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { makeManifest } from '@muster/core/files';
-import type { Digest } from '@muster/core/files';
+import { makeManifest } from '@muster/core/files/manifest';
+import type { Digest } from '@muster/core/model/bundle';
 import type { BundlesBody } from '@muster/protocol';
 import { ManifestCache } from './manifest-cache.ts';
 

@@ -11,9 +11,10 @@ import {
 import { homedir } from 'node:os';
 import path from 'node:path';
 import type { ApiClient } from '@muster/client';
-import { succeeds, tryOrNull } from '@muster/core';
-import { parseManifest } from '@muster/core/files';
-import type { Digest, Manifest } from '@muster/core/files';
+import { parseManifest } from '@muster/core/files/manifest';
+import type { Manifest } from '@muster/core/files/manifest';
+import type { Digest } from '@muster/core/model/bundle';
+import { succeeds, tryOrNull } from '@muster/core/runtime/errors';
 import type { Invocation } from './context.ts';
 
 const limits = { files: 200, bytes: 64 * 1024 ** 2 };

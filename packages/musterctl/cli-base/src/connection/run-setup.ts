@@ -2,7 +2,7 @@ import type { ChildProcess, SpawnOptions } from 'node:child_process';
 import { existsSync, realpathSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Command } from 'commander';
-import type { SetupMessage, SetupRequest } from '@muster/core';
+import type { SetupMessage, SetupRequest } from '@muster/core/interfaces/setup';
 import { exitStatus, ExitStatusError, CommandFailedError, UsageError } from '../args/errors.ts';
 import { confirm } from '../output/confirm.ts';
 import type { CommandContext } from './context.ts';

@@ -1,4 +1,4 @@
-import { pluralize } from '@muster/core';
+import { pluralize } from '@muster/core/text/quantities';
 import type { AbsentMachineBody, BrakeBody, UnitBody } from '@muster/protocol';
 import { hostNameOf, withHostNames } from './machine-label.ts';
 

@@ -1,4 +1,7 @@
-import { backupUnitsOf, hasTimerRunFailed, escapeControls, shortList } from '@muster/core';
+import { backupUnitsOf } from '@muster/core/data/backup-names';
+import { hasTimerRunFailed } from '@muster/core/model/timer';
+import { shortList } from '@muster/core/text/first-few';
+import { escapeControls } from '@muster/core/text/printable';
 import type { DataBackupsBody } from '@muster/protocol';
 import { ageText } from './time-text.ts';
 

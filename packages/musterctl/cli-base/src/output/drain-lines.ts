@@ -1,4 +1,4 @@
-import { shortList } from '@muster/core';
+import { shortList } from '@muster/core/text/first-few';
 import type { DrainProgressBody } from '@muster/protocol';
 import { labelAndEscape } from './machine-label.ts';
 import { formatTable } from './table.ts';

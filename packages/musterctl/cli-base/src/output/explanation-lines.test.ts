@@ -1,4 +1,4 @@
-import type { PlacementVerdict } from '@muster/core';
+import type { PlacementVerdict } from '@muster/core/interfaces/explainer';
 import type { PlacementExplainBody } from '@muster/protocol';
 import { explanationLines } from './explanation-lines.ts';
 import { machineLabeler } from './machine-label.ts';

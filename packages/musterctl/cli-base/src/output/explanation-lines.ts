@@ -1,4 +1,5 @@
-import { groupByReason, formatGroupReason, machineVerdicts } from '@muster/core';
+import { machineVerdicts } from '@muster/core/interfaces/explainer';
+import { groupByReason, formatGroupReason } from '@muster/core/text/group-reasons';
 import type { PlacementExplainBody } from '@muster/protocol';
 import { withMachineLabels } from './machine-label.ts';
 import { formatTable } from './table.ts';

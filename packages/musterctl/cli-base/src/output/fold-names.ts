@@ -1,4 +1,5 @@
-import { groupBy, templateOf } from '@muster/core';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 
 /**
  * Joins the instances of a template as a shell would expand them: `web@{1..5}.service` and

@@ -1,4 +1,5 @@
-import { escapeControls, firstFewSentences, shortList } from '@muster/core';
+import { firstFewSentences, shortList } from '@muster/core/text/first-few';
+import { escapeControls } from '@muster/core/text/printable';
 import type { DrainProgressBody, LeftDataBody } from '@muster/protocol';
 import { confirm } from './confirm.ts';
 import type { ConfirmOptions } from './confirm.ts';

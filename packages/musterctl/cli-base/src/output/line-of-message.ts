@@ -1,4 +1,4 @@
-import type { UnitOption } from '@muster/core';
+import type { UnitOption } from '@muster/core/unit-file/parser';
 
 type Located = UnitOption & { readonly line: number };
 

@@ -1,4 +1,4 @@
-import { escapeControls } from '@muster/core';
+import { escapeControls } from '@muster/core/text/printable';
 
 /** With `sentences`, the columns of tables keep their ids. */
 export type HostNameUse = 'everywhere' | 'sentences';

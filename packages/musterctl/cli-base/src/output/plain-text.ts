@@ -1,4 +1,4 @@
-import { formatBytes } from '@muster/core';
+import { formatBytes } from '@muster/core/text/quantities';
 
 /** Cuts a text to `width` characters, of which the last is then `…`. */
 export function shorten(text: string, width: number): string {

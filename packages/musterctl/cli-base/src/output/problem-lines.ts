@@ -1,4 +1,5 @@
-import { detailsHintOf, escapeControls } from '@muster/core';
+import { detailsHintOf } from '@muster/core/status/details-hint';
+import { escapeControls } from '@muster/core/text/printable';
 import type { ClusterProblemsBody } from '@muster/protocol';
 import { hostNameOf, withMachineLabels } from './machine-label.ts';
 

@@ -1,4 +1,5 @@
-import { escapeControls, formatBytes } from '@muster/core';
+import { escapeControls } from '@muster/core/text/printable';
+import { formatBytes } from '@muster/core/text/quantities';
 import type { Terminal } from './terminal.ts';
 
 type ProgressTerminal = Pick<Terminal, 'isLive' | 'progress' | 'printError'>;

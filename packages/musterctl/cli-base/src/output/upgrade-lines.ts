@@ -1,4 +1,4 @@
-import { escapeControls } from '@muster/core';
+import { escapeControls } from '@muster/core/text/printable';
 import type { ClusterProblemsBody } from '@muster/protocol';
 
 /** Returns the lines of `musterctl status` about an upgrade that is not finished. */

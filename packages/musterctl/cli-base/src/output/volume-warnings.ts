@@ -1,5 +1,5 @@
 import type { ApiClient } from '@muster/client';
-import { escapeControls } from '@muster/core';
+import { escapeControls } from '@muster/core/text/printable';
 import type { UnitWriteRequest } from '@muster/protocol';
 import type { Terminal } from './terminal.ts';
 

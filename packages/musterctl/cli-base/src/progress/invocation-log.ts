@@ -1,5 +1,5 @@
 import type { ApiClient } from '@muster/client';
-import { escapeControls } from '@muster/core';
+import { escapeControls } from '@muster/core/text/printable';
 import { shorten } from '../output/plain-text.ts';
 import { hintsForLog } from './log-hints.ts';
 

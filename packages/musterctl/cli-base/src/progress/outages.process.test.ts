@@ -1,4 +1,4 @@
-import { recordVersion } from '@muster/core';
+import { recordVersion } from '@muster/core/model/releases';
 import { until } from '../../../../registry/src/testing/fixture.ts';
 import { m1, m2, simple, useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';
 import { Following } from '../../../cli/src/testing/following.ts';

@@ -1,4 +1,4 @@
-import { realTimer } from '@muster/core';
+import { realTimer } from '@muster/core/runtime/timeout';
 import { InterruptedError, CommandFailedError } from '../args/errors.ts';
 import { isUnavailableError } from '../connection/api-errors.ts';
 import type { Terminal } from '../output/terminal.ts';

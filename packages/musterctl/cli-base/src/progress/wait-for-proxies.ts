@@ -1,4 +1,5 @@
-import { escapeControls, shortList } from '@muster/core';
+import { shortList } from '@muster/core/text/first-few';
+import { escapeControls } from '@muster/core/text/printable';
 import type { CredentialRestartsBody } from '@muster/protocol';
 import { CommandFailedError } from '../args/errors.ts';
 import { pollOperationOrThrow, waitStatusPrinter } from './poll-operation.ts';

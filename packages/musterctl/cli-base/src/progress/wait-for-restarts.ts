@@ -1,4 +1,4 @@
-import { escapeControls } from '@muster/core';
+import { escapeControls } from '@muster/core/text/printable';
 import type { CredentialRestartsBody } from '@muster/protocol';
 import { CommandFailedError } from '../args/errors.ts';
 import { pollOperationOrThrow, waitStatusPrinter } from './poll-operation.ts';

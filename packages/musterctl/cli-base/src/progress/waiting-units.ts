@@ -1,5 +1,6 @@
 import { nullOnStatus } from '@muster/client';
-import { checkUnitName, unitFactsOf } from '@muster/core';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
+import { checkUnitName } from '@muster/core/unit-file/unit-name';
 
 /**
  * Returns the service of this process for which one of `units` waits because of `After=` or

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
-import { credentialNameProblem, escapeControls } from '@muster/core';
+import { credentialNameProblem } from '@muster/core/model/credential';
+import { escapeControls } from '@muster/core/text/printable';
 import type {
   CredentialListBody,
   CredentialRestartsBody,

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
-import { recordVersion } from '@muster/core';
+import { recordVersion } from '@muster/core/model/releases';
 import { m1, useCliCluster } from '../testing/cli-cluster.ts';
 
 const current = useCliCluster();

@@ -1,13 +1,10 @@
 import { isUtf8 } from 'node:buffer';
 import type { Command } from 'commander';
-import {
-  pointsToLocalMachine,
-  encryptionToolOf,
-  escapeControls,
-  projectNamePattern,
-  variableProblem,
-} from '@muster/core';
-import { previewPoolName } from '@muster/core/confinement';
+import { projectNamePattern } from '@muster/core/model/project';
+import { previewPoolName } from '@muster/core/projects/previews';
+import { pointsToLocalMachine, variableProblem } from '@muster/core/projects/project-variables';
+import { escapeControls } from '@muster/core/text/printable';
+import { encryptionToolOf } from '@muster/core/unit-file/encrypted-variables';
 import type { VariablesPatch, VariablesWrittenBody } from '@muster/protocol';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { readSecret } from '@muster/cli-base/args/read-secret';

@@ -4,7 +4,7 @@ import {
   encodeBundle,
 } from '../../../../registry/src/records/bundle-codec.ts';
 import { encodeUnit } from '../../../../registry/src/records/codec.ts';
-import { hashUnitFile, parseUnitFile } from '@muster/core';
+import { hashUnitFile, parseUnitFile } from '@muster/core/unit-file/parser';
 import { m1, m2, simple, useCliCluster } from '../testing/cli-cluster.ts';
 
 const current = useCliCluster();

@@ -1,6 +1,7 @@
 import { compareByCodeUnit } from '@muster/project-files';
 import type { Command } from 'commander';
-import { escapeControls, shortList } from '@muster/core';
+import { shortList } from '@muster/core/text/first-few';
+import { escapeControls } from '@muster/core/text/printable';
 import type { BundlesBody } from '@muster/protocol';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';

@@ -1,13 +1,9 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import {
-  escapeControls,
-  formatTimeSpan,
-  maxNotifyAfterMs,
-  notifyFormats,
-  parseTimeSpan,
-  withDefaultSuffix,
-} from '@muster/core';
+import { maxNotifyAfterMs, notifyFormats } from '@muster/core/model/notify';
+import { escapeControls } from '@muster/core/text/printable';
+import { formatTimeSpan, parseTimeSpan } from '@muster/core/text/time-span';
+import { withDefaultSuffix } from '@muster/core/unit-file/unit-name';
 import type { AlertSettingsBody, AlertSettingsPatch } from '@muster/protocol';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import { readSecretUrl } from '@muster/cli-base/args/read-secret';

@@ -1,8 +1,10 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { escapeControls, shortList } from '@muster/core';
-import { formatTraffic, noTraffic, routeKey } from '@muster/core/routes';
-import type { TrafficCounts } from '@muster/core/routes';
+import { formatTraffic, noTraffic } from '@muster/core/model/traffic';
+import type { TrafficCounts } from '@muster/core/model/traffic';
+import { routeKey } from '@muster/core/routes/backends';
+import { shortList } from '@muster/core/text/first-few';
+import { escapeControls } from '@muster/core/text/printable';
 import type { RoutesBody } from '@muster/protocol';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';

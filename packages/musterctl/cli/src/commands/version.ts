@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { version } from '@muster/core';
+import { version } from '@muster/core/runtime/version';
 import { versionLine } from '@muster/cli-base/args/program-name';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { textFormatOption } from '@muster/cli-base/output/print-data';

@@ -1,4 +1,4 @@
-import { tryOrNull } from '@muster/core';
+import { tryOrNull } from '@muster/core/runtime/errors';
 import type { Command, Option } from 'commander';
 import { verbSynonyms } from '@muster/cli-base/args/habits';
 import {

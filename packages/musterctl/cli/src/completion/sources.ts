@@ -1,14 +1,12 @@
 import type { Option } from 'commander';
 import type { ApiClient } from '@muster/client';
-import {
-  accessRoles,
-  clusterSettingEntries,
-  desiredStates,
-  escapeControls,
-  isDown,
-  parseUnitName,
-  pluralize,
-} from '@muster/core';
+import { accessRoles } from '@muster/core/model/access';
+import { clusterSettingEntries } from '@muster/core/model/cluster-settings';
+import { desiredStates } from '@muster/core/model/unit';
+import { isDown } from '@muster/core/status/activity';
+import { escapeControls } from '@muster/core/text/printable';
+import { pluralize } from '@muster/core/text/quantities';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import { eventTypes } from '@muster/protocol';
 import type { AbsentMachineBody, MachineBody, UnitBody } from '@muster/protocol';
 import { matchesMachine } from '@muster/cli-base/connection/find-machine';

@@ -1,5 +1,5 @@
 import type { ApiClient } from '@muster/client';
-import { backupSecretOf } from '@muster/core';
+import { backupSecretOf } from '@muster/core/data/backup-job';
 
 /** Returns the name of the secret with a project's backup storage, which depends on its limits. */
 export async function fetchBackupSecretName(

@@ -1,6 +1,7 @@
 import { startRemoteExec } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { DataOperationState, ExecRequest } from '@muster/core';
+import type { ExecRequest } from '@muster/core/interfaces/exec';
+import type { DataOperationState } from '@muster/core/model/data-operation';
 import { clientHelperName, DataStepRunner, parseClientHelper } from '@muster/data';
 import type { DataCluster, DataScript, DataSteps } from '@muster/data';
 import type { ExecTargetBody } from '@muster/protocol';

@@ -1,4 +1,5 @@
-import { errorCodeOf, escapeControls } from '@muster/core';
+import { errorCodeOf } from '@muster/core/runtime/errors';
+import { escapeControls } from '@muster/core/text/printable';
 import type { DataOperationBody, DataOperationsBody } from '@muster/protocol';
 import { CommandFailedError, InterruptedError } from '@muster/cli-base/args/errors';
 import { isUnavailableError } from '@muster/cli-base/connection/api-errors';

@@ -1,5 +1,6 @@
-import { backupUnitsOf, fallbackOnErrorCodes } from '@muster/core';
-import type { DataOperationState } from '@muster/core';
+import { backupUnitsOf } from '@muster/core/data/backup-names';
+import type { DataOperationState } from '@muster/core/model/data-operation';
+import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
 import { clientHelperFile, initialState, parseSnapshots } from '@muster/data';
 import type { DataSnapshot } from '@muster/data';
 import type { ExecTargetBody } from '@muster/protocol';

@@ -1,4 +1,4 @@
-import { escapeControls } from '@muster/core';
+import { escapeControls } from '@muster/core/text/printable';
 import type { DataOperationBody } from '@muster/protocol';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';

@@ -1,5 +1,6 @@
-import { dataOperationCommand, escapeControls, otherSnapshotAdvice } from '@muster/core';
-import type { DataOperationState } from '@muster/core';
+import { dataOperationCommand, otherSnapshotAdvice } from '@muster/core/model/data-operation';
+import type { DataOperationState } from '@muster/core/model/data-operation';
+import { escapeControls } from '@muster/core/text/printable';
 import { formatByteSize } from '@muster/cli-base/output/plain-text';
 
 export interface DataRequest extends Pick<

@@ -1,4 +1,5 @@
-import { escapeControls, publicStatePath } from '@muster/core';
+import { publicStatePath } from '@muster/core/data/directories';
+import { escapeControls } from '@muster/core/text/printable';
 import { chooseSnapshot, isOwnSnapshot, matchSnapshot } from '@muster/data';
 import type { DataSnapshot } from '@muster/data';
 import type { DataOperationBody, DataRestorePlanBody } from '@muster/protocol';

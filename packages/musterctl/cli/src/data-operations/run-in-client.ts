@@ -1,5 +1,5 @@
-import { escapeControls } from '@muster/core';
-import type { DataOperationState } from '@muster/core';
+import type { DataOperationState } from '@muster/core/model/data-operation';
+import { escapeControls } from '@muster/core/text/printable';
 import {
   clientHelperFile,
   clientHelperName,

@@ -1,4 +1,5 @@
-import { escapeControls, restorePriceText, wayBackLine } from '@muster/core';
+import { restorePriceText, wayBackLine } from '@muster/core/data/way-back';
+import { escapeControls } from '@muster/core/text/printable';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 
 /**

@@ -1,5 +1,6 @@
 import { posix } from 'node:path';
-import { escapeControls, publicStatePath } from '@muster/core';
+import { publicStatePath } from '@muster/core/data/directories';
+import { escapeControls } from '@muster/core/text/printable';
 import { UsageError } from '@muster/cli-base/args/errors';
 
 /** Returns the path under which a snapshot of these directories has a file that the user names. */

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { manualTopic } from '@muster/core';
+import { manualTopic } from '@muster/core/runtime/manual';
 import { verbSynonyms } from '@muster/cli-base/args/habits';
 import type { ProgramName } from '@muster/cli-base/args/program-name';
 import { authVerbsHelp, namesAndSecretsHelp } from './access-help.ts';

@@ -1,4 +1,4 @@
-import { clusterSettings } from '@muster/core';
+import { clusterSettings } from '@muster/core/model/cluster-settings';
 
 // The help explains encryption last, after the firewall.
 const { encryption, ...otherSettings } = clusterSettings;

@@ -2,7 +2,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { copyFileSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { manualTopic } from '@muster/core';
+import { manualTopic } from '@muster/core/runtime/manual';
 import { builtPrograms } from '../testing/built-programs.ts';
 
 const repository = path.resolve(import.meta.dirname, '../../../../..');

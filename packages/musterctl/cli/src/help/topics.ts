@@ -1,4 +1,4 @@
-import { manualTopic } from '@muster/core';
+import { manualTopic } from '@muster/core/runtime/manual';
 
 /** Set by the build: `titles` of scripts/build/read-manual.mjs. */
 declare const MUSTER_MANUAL_TITLES: string | undefined;

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
-import { closestWordWithin } from '@muster/core';
+import { closestWordWithin } from '@muster/core/text/suggestions';
 import type { MachineBody } from '@muster/protocol';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { collectRepeatedOption } from '@muster/cli-base/args/option-values';

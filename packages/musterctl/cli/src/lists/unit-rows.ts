@@ -1,5 +1,7 @@
-import { processActivityOf, healthCheckNote, isDown, isServing } from '@muster/core';
-import { keptCopyNote } from '@muster/core/recovery';
+import { keptCopyNote } from '@muster/core/recovery/restore';
+import { processActivityOf, isDown } from '@muster/core/status/activity';
+import { isServing } from '@muster/core/status/condition';
+import { healthCheckNote } from '@muster/core/status/failure-phrases';
 import { compareByCodeUnit } from '@muster/project-files';
 import type { UnitStatesBody, UnitBody, UnitStateBody } from '@muster/protocol';
 import type { TableCell } from '@muster/cli-base/output/table';

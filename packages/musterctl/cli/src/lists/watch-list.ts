@@ -1,4 +1,4 @@
-import { realTimer } from '@muster/core';
+import { realTimer } from '@muster/core/runtime/timeout';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { isUnavailableError } from '@muster/cli-base/connection/api-errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';

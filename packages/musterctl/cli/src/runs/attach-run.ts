@@ -1,7 +1,8 @@
 import { ApiError, startRemoteExec, UnreachableError } from '@muster/client';
 import type { RemoteExecResult, RemoteRun, ExecFrameChannel } from '@muster/client';
-import { messageOf, escapeControls } from '@muster/core';
-import type { ExecRequest } from '@muster/core';
+import type { ExecRequest } from '@muster/core/interfaces/exec';
+import { messageOf } from '@muster/core/runtime/errors';
+import { escapeControls } from '@muster/core/text/printable';
 import { describeFsError } from '@muster/project-files';
 import type { ExecTargetBody } from '@muster/protocol';
 import { exitStatus } from '@muster/cli-base/args/errors';

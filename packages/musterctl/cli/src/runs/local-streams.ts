@@ -2,7 +2,7 @@ import { createWriteStream } from 'node:fs';
 import type { Writable } from 'node:stream';
 import { isatty } from 'node:tty';
 import type { RemoteRun } from '@muster/client';
-import type { ExecRequest, TerminalSize } from '@muster/core';
+import type { ExecRequest, TerminalSize } from '@muster/core/interfaces/exec';
 
 /** How long EOF is delayed. Ctrl-C also closes piped input, and SIGINT must arrive first. */
 const signalMs = 50;

@@ -1,4 +1,4 @@
-import type { ExecResult } from '@muster/core';
+import type { ExecResult } from '@muster/core/interfaces/exec';
 
 export interface RunExitStatus {
   readonly status: number;

@@ -1,5 +1,6 @@
-import { escapeControls } from '@muster/core';
-import { describeRevocations, adviceForKeptCredential } from '@muster/core/recovery';
+import { describeRevocations } from '@muster/core/recovery/restore';
+import { adviceForKeptCredential } from '@muster/core/status/restore-problems';
+import { escapeControls } from '@muster/core/text/printable';
 import type { RestoreStatusBody } from '@muster/protocol';
 import { shortNameList } from '@muster/cli-base/output/fold-names';
 import { isRestoreOnHold } from '@muster/cli-base/progress/wait-for-hold';

@@ -1,5 +1,5 @@
-import { escapeControls } from '@muster/core';
-import { startsAfterAcceptance } from '@muster/core/recovery';
+import { startsAfterAcceptance } from '@muster/core/acceptance/preview';
+import { escapeControls } from '@muster/core/text/printable';
 import type { RestoreStatusBody } from '@muster/protocol';
 import { groupInOrder, shortNameList } from '@muster/cli-base/output/fold-names';
 import { formatTable } from '@muster/cli-base/output/table';

@@ -1,6 +1,6 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { startsAfterAcceptance } from '@muster/core/recovery';
+import { startsAfterAcceptance } from '@muster/core/acceptance/preview';
 import type { RestoreStatusBody } from '@muster/protocol';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
-import { recordVersion } from '@muster/core';
+import { recordVersion } from '@muster/core/model/releases';
 import { until } from '../../../../registry/src/testing/fixture.ts';
 import { m1, m2, simple, useCliCluster } from '../testing/cli-cluster.ts';
 

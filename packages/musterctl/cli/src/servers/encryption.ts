@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ApiError, UnreachableError } from '@muster/client';
-import { escapeControls, shortList } from '@muster/core';
+import { shortList } from '@muster/core/text/first-few';
+import { escapeControls } from '@muster/core/text/printable';
 import type { EncryptionBody } from '@muster/protocol';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';

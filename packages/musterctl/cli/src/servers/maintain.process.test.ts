@@ -1,4 +1,4 @@
-import type { EtcdMaintenanceDecision } from '@muster/core/recovery';
+import type { EtcdMaintenanceDecision } from '@muster/core/status/maintenance-turn';
 import { ApiFixture } from '../../../../api/src/testing/fixture.ts';
 import { useCliCluster } from '../testing/cli-cluster.ts';
 import type { Ended } from '../testing/cli-cluster.ts';

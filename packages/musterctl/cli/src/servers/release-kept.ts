@@ -1,5 +1,5 @@
 import type { ApiClient } from '@muster/client';
-import { templateOrName } from '@muster/core';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import type { RestoreStatusBody } from '@muster/protocol';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { groupInOrder, shortNameList } from '@muster/cli-base/output/fold-names';

@@ -2,14 +2,11 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import {
-  checkUnitName,
-  escapeControls,
-  groupBy,
-  hashUnitFile,
-  tryOrNull,
-  tryParseUnitFile,
-} from '@muster/core';
+import { tryOrNull } from '@muster/core/runtime/errors';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { escapeControls } from '@muster/core/text/printable';
+import { hashUnitFile, tryParseUnitFile } from '@muster/core/unit-file/parser';
+import { checkUnitName } from '@muster/core/unit-file/unit-name';
 import { describeFsError } from '@muster/project-files';
 import type { RestoreStatusBody } from '@muster/protocol';
 import { CommandFailedError } from '@muster/cli-base/args/errors';

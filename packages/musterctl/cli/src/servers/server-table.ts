@@ -1,18 +1,7 @@
-import { escapeControls, formatBytes } from '@muster/core';
-import {
-  forgottenServerProblem,
-  isLocalEtcdStopped,
-  isCertificateExpiring,
-  isDatabaseFull,
-  isDiskLow,
-  isMemberDownOrCutOff,
-  lacksMajority,
-  lostAddressRemedy,
-  noMajorityEffects,
-  noMajoritySteps,
-  stoppedMemberRemedy,
-  describeQuorum,
-} from '@muster/core/recovery';
+import { isCertificateExpiring, isDatabaseFull, isDiskLow } from '@muster/core/recovery/server-health';
+import { forgottenServerProblem, isLocalEtcdStopped, isMemberDownOrCutOff, lacksMajority, lostAddressRemedy, noMajorityEffects, noMajoritySteps, stoppedMemberRemedy, describeQuorum } from '@muster/core/recovery/servers';
+import { escapeControls } from '@muster/core/text/printable';
+import { formatBytes } from '@muster/core/text/quantities';
 import type { ServersBody } from '@muster/protocol';
 import { machineLabel } from '@muster/cli-base/output/machine-label';
 import type { TableCell } from '@muster/cli-base/output/table';

@@ -1,4 +1,4 @@
-import type { SurveyedServer } from '@muster/core/recovery';
+import type { SurveyedServer } from '@muster/core/recovery/servers';
 import { ApiFixture, here } from '../../../../api/src/testing/fixture.ts';
 import { healthOf, seenServer, silentMember } from '../../../../core/src/testing/servers.ts';
 import { useCliCluster } from '../testing/cli-cluster.ts';

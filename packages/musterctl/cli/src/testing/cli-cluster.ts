@@ -6,7 +6,7 @@ import { createApiServer } from '@muster/api';
 import type { ApiServer } from '@muster/api';
 import { createApiClient } from '@muster/client';
 import type { BackupStreamFactory, LocalDisk } from '@muster/control/common/context';
-import type { UnitInspector } from '@muster/core';
+import type { UnitInspector } from '@muster/core/interfaces/inspector';
 import { TestBundleReplicas } from '../../../../api/src/testing/bundle-replicas.ts';
 import { KeptCopies } from '../../../../api/src/testing/kept-copies.ts';
 import { ProcessRunner, until } from '../../../../api/src/testing/process-runner.ts';

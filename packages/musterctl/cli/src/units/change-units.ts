@@ -1,6 +1,6 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { parseUnitName } from '@muster/core';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import type { UnitWriteRequest, UnitWriteResultBody, AwaitedUnitState } from '@muster/protocol';
 import {
   alreadyReportedError,

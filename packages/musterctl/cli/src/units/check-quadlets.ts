@@ -2,13 +2,9 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import {
-  quadletGeneratorInput,
-  quadletGeneratorPaths,
-  quadletGeneratorError,
-  mayBeQuadlet,
-  parseUnitFile,
-} from '@muster/core';
+import { quadletGeneratorInput, quadletGeneratorPaths, quadletGeneratorError } from '@muster/core/quadlet/generator';
+import { mayBeQuadlet } from '@muster/core/quadlet/stored-text';
+import { parseUnitFile } from '@muster/core/unit-file/parser';
 
 /**
  * Validates Quadlet files with the local podman generator, once for each distinct text.

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import type { Command } from 'commander';
-import { quadletUnitName } from '@muster/core';
+import { quadletUnitName } from '@muster/core/quadlet/file-names';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { selectUnits } from './select-units.ts';
 

@@ -1,5 +1,5 @@
 import { ApiError } from '@muster/client';
-import { escapeControls } from '@muster/core';
+import { escapeControls } from '@muster/core/text/printable';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { hostNameRefresher } from '@muster/cli-base/connection/host-names';
 import { withMachineArguments } from '@muster/cli-base/output/problem-lines';

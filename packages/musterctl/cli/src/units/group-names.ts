@@ -1,6 +1,7 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { escapeGlob, parseUnitName, templateOf } from '@muster/core';
+import { escapeGlob } from '@muster/core/text/glob';
+import { parseUnitName, templateOf } from '@muster/core/unit-file/unit-name';
 import { isUnitGlob, unitNameOf } from '@muster/project-files';
 import type { UnitBody } from '@muster/protocol';
 import { expandBraces } from '@muster/cli-base/args/expand-braces';

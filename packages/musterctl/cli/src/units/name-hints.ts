@@ -1,5 +1,7 @@
 import type { ApiClient } from '@muster/client';
-import { closestWordWithin, parseUnitName, templateOrName, unitFactsOf } from '@muster/core';
+import { closestWordWithin } from '@muster/core/text/suggestions';
+import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
+import { parseUnitName, templateOrName } from '@muster/core/unit-file/unit-name';
 import { resolveGroupNames } from './group-names.ts';
 import { allInstancesHint, shortInstanceArgument } from './template-hint.ts';
 

@@ -1,18 +1,10 @@
-import {
-  getOrCreate,
-  matchesMachineOf,
-  lastOption,
-  mayBeQuadlet,
-  optionValues,
-  templateOrName,
-  tryParseUnitFile,
-  parseRequirements,
-  parseUnitName,
-  parseMachineOf,
-  splitEmbedded,
-  unquote,
-} from '@muster/core';
-import type { UnitFile } from '@muster/core';
+import { matchesMachineOf, parseMachineOf } from '@muster/core/options/machine-of';
+import { parseRequirements } from '@muster/core/options/requirements';
+import { mayBeQuadlet, splitEmbedded, unquote } from '@muster/core/quadlet/stored-text';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { lastOption, optionValues, tryParseUnitFile } from '@muster/core/unit-file/parser';
+import type { UnitFile } from '@muster/core/unit-file/parser';
+import { templateOrName, parseUnitName } from '@muster/core/unit-file/unit-name';
 
 /**
  * Warns of containers and pods that share a network but may be placed on different machines.

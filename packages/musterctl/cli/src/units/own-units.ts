@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
-import { isUnitType, parseUnitName, tryOrNull } from '@muster/core';
+import { tryOrNull } from '@muster/core/runtime/errors';
+import { isUnitType, parseUnitName } from '@muster/core/unit-file/unit-name';
 
 /**
  * Returns the systemd units that this process runs in. The program must not wait for them: a unit

@@ -1,4 +1,4 @@
-import { summarizeRefusals } from '@muster/core';
+import { summarizeRefusals } from '@muster/core/text/group-reasons';
 import type { UnitsDryRunBody } from '@muster/protocol';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';

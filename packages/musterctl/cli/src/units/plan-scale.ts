@@ -1,5 +1,5 @@
-import { parseUnitName } from '@muster/core';
-import type { DesiredState } from '@muster/core';
+import type { DesiredState } from '@muster/core/model/unit';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 
 /** The changes that give a template the requested number of instances. */
 export interface ScalePlan {

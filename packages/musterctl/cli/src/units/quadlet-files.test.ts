@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { parseUnitFile, serializeUnitFile } from '@muster/core';
+import { parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import { writeFiles } from '@muster/project-files/testing';
 import type { Files } from '@muster/project-files/testing';
 import { readUnitDirectories } from '@muster/project-files';

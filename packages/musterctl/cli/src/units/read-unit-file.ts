@@ -1,19 +1,12 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
-import {
-  decodeText,
-  embeddedQuadletOptions,
-  mayBeQuadlet,
-  optionsWithLineNumbers,
-  parseUnitFileOrError,
-  quadletTypeOf,
-  serializeUnitFile,
-  TextEncodingError,
-  tryOrNull,
-  UnitFileSyntaxError,
-  withCanonicalSpelling,
-} from '@muster/core';
-import type { UnitFile } from '@muster/core';
+import { withCanonicalSpelling } from '@muster/core/options/spelling';
+import { quadletTypeOf } from '@muster/core/quadlet/file-names';
+import { embeddedQuadletOptions, mayBeQuadlet } from '@muster/core/quadlet/stored-text';
+import { TextEncodingError, tryOrNull, UnitFileSyntaxError } from '@muster/core/runtime/errors';
+import { decodeText } from '@muster/core/text/decode-text';
+import { optionsWithLineNumbers, parseUnitFileOrError, serializeUnitFile } from '@muster/core/unit-file/parser';
+import type { UnitFile } from '@muster/core/unit-file/parser';
 import {
   describeFsError,
   quadletPlaceholderOptions,

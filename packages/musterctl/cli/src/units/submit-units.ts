@@ -1,14 +1,10 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import {
-  decodeText,
-  optionsWithLineNumbers,
-  parseUnitName,
-  serializeUnitFile,
-  tryOrNull,
-  tryParseUnitFile,
-} from '@muster/core';
-import { bundlesNamedIn } from '@muster/core/files';
+import { bundlesNamedIn } from '@muster/core/files/bundle-lines';
+import { tryOrNull } from '@muster/core/runtime/errors';
+import { decodeText } from '@muster/core/text/decode-text';
+import { optionsWithLineNumbers, serializeUnitFile, tryParseUnitFile } from '@muster/core/unit-file/parser';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import {
   formatProblem,
   isUnitGlob,

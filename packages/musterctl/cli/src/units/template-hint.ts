@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { parseUnitName } from '@muster/core';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 
 /**
  * Returns the shortest command-line argument for an instance of a template.

@@ -1,13 +1,8 @@
 import { existsSync, statSync } from 'node:fs';
 import type { Stats } from 'node:fs';
 import path from 'node:path';
-import {
-  parseUnitName,
-  quadletFileName,
-  quadletUnitTypes,
-  templateOf,
-  unsupportedQuadletReason,
-} from '@muster/core';
+import { quadletFileName, quadletUnitTypes, unsupportedQuadletReason } from '@muster/core/quadlet/file-names';
+import { parseUnitName, templateOf } from '@muster/core/unit-file/unit-name';
 import {
   describeFsError,
   diskFileReader,

@@ -1,4 +1,4 @@
-import { optionsWithLineNumbers } from '@muster/core';
+import { optionsWithLineNumbers } from '@muster/core/unit-file/parser';
 import { findLineOfMessage } from '@muster/cli-base/output/line-of-message';
 import { verifyUnit } from './verify-unit.ts';
 import type { LintFinding } from './verify-unit.ts';

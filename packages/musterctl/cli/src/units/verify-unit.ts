@@ -1,17 +1,13 @@
-import {
-  checkUnitFile,
-  checkUnitName,
-  companionWarnings,
-  optionsWithLineNumbers,
-  onceJobMisuses,
-  parseRequirements,
-  parseUnitFile,
-  reservedNameProblem,
-  UnitFileSyntaxError,
-  unknownOptionWarnings,
-  withoutSettledDataWarnings,
-} from '@muster/core';
-import type { CompanionUnit, SystemdFinding } from '@muster/core';
+import { checkUnitFile } from '@muster/core/lint/check-unit-file';
+import { companionWarnings, onceJobMisuses } from '@muster/core/options/companions';
+import type { CompanionUnit } from '@muster/core/options/companions';
+import { withoutSettledDataWarnings } from '@muster/core/options/implied-placement';
+import { parseRequirements, unknownOptionWarnings } from '@muster/core/options/requirements';
+import { UnitFileSyntaxError } from '@muster/core/runtime/errors';
+import { optionsWithLineNumbers, parseUnitFile } from '@muster/core/unit-file/parser';
+import { reservedNameProblem } from '@muster/core/unit-file/reserved-names';
+import type { SystemdFinding } from '@muster/core/unit-file/systemd-findings';
+import { checkUnitName } from '@muster/core/unit-file/unit-name';
 import { findLineOfMessage } from '@muster/cli-base/output/line-of-message';
 
 /** An error or a warning about a unit file. */

@@ -1,4 +1,4 @@
-import { pluralize } from '@muster/core';
+import { pluralize } from '@muster/core/text/quantities';
 import type { WaitProgressLine, AwaitedUnitState } from '@muster/protocol';
 import { InterruptedError, CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';

@@ -1,5 +1,5 @@
 import type { ApiClient } from '@muster/client';
-import { shortList } from '@muster/core';
+import { shortList } from '@muster/core/text/first-few';
 import type { OsUpdatesBody } from '@muster/protocol';
 import { hostnameLookup } from './update-lines.ts';
 

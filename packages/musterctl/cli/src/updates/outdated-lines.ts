@@ -1,4 +1,5 @@
-import { escapeControls, shortList } from '@muster/core';
+import { shortList } from '@muster/core/text/first-few';
+import { escapeControls } from '@muster/core/text/printable';
 import type { OsUpdatesBody } from '@muster/protocol';
 
 /** The part of `musterctl updates` about units that run replaced files. Empty if there are none. */

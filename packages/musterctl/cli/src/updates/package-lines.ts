@@ -1,13 +1,9 @@
-import {
-  describePackages,
-  describeUndo,
-  escapeControls,
-  formatTimeSpan,
-  groupBy,
-  rollbackSetting,
-  shortList,
-  updatesCommand,
-} from '@muster/core';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { shortList } from '@muster/core/text/first-few';
+import { escapeControls } from '@muster/core/text/printable';
+import { formatTimeSpan } from '@muster/core/text/time-span';
+import { describePackages, updatesCommand } from '@muster/core/updates/package-rollout';
+import { describeUndo, rollbackSetting } from '@muster/core/updates/package-undo';
 import type { OsUpdatesBody, PackageSkipsBody } from '@muster/protocol';
 import { labelAndEscape } from '@muster/cli-base/output/machine-label';
 import { formatTable } from '@muster/cli-base/output/table';

@@ -1,4 +1,7 @@
-import { formatBytes, groupBy, setReleaseCommand, shortList, updatesCommand } from '@muster/core';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { shortList } from '@muster/core/text/first-few';
+import { formatBytes } from '@muster/core/text/quantities';
+import { setReleaseCommand, updatesCommand } from '@muster/core/updates/package-rollout';
 import type { OsUpdatesBody } from '@muster/protocol';
 
 type Rollout = NonNullable<OsUpdatesBody['packageRollouts']>[number];

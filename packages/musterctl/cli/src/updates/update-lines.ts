@@ -1,4 +1,5 @@
-import { escapeControls, formatTimeSpan } from '@muster/core';
+import { escapeControls } from '@muster/core/text/printable';
+import { formatTimeSpan } from '@muster/core/text/time-span';
 import type { OsUpdatesBody } from '@muster/protocol';
 import { labelAndEscape, machineLabel } from '@muster/cli-base/output/machine-label';
 import { formatTable } from '@muster/cli-base/output/table';

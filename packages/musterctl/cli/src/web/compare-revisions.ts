@@ -1,6 +1,6 @@
 import type { ApiClient } from '@muster/client';
-import { groupBy } from '@muster/core';
-import { xFilesSectionName } from '@muster/core/files';
+import { xFilesSectionName } from '@muster/core/files/bundle-section';
+import { groupBy } from '@muster/core/runtime/group-by';
 import type { PlannedUnitChangeBody as Change } from '@muster/protocol';
 import { bundleChangeLines } from '@muster/artifacts/file-changes/change-lines';
 import { bundlePairKey } from '@muster/artifacts/file-changes/compare-bundles';

@@ -3,7 +3,7 @@ import { text as readText } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { messageOf } from '@muster/core';
+import { messageOf } from '@muster/core/runtime/errors';
 import { findAllowedWebRead, parseAllowedWebWrite, asPlainObject } from './allowed-calls.ts';
 import { httpError, securityHeaders } from './guards.ts';
 import type { RequestGuard } from './guards.ts';

@@ -3,7 +3,7 @@ import { existsSync, lstatSync, unlinkSync } from 'node:fs';
 import { connect } from 'node:net';
 import type { Server } from 'node:net';
 import { dirname } from 'node:path';
-import { errorCodeOf } from '@muster/core';
+import { errorCodeOf } from '@muster/core/runtime/errors';
 import { describeFsError } from '@muster/project-files';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 

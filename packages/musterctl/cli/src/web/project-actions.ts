@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { startRemoteExec } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { backupUnitsOf, variableProblem } from '@muster/core';
+import { backupUnitsOf } from '@muster/core/data/backup-names';
+import { variableProblem } from '@muster/core/projects/project-variables';
 import { fetchBackupSecretName } from '../data-operations/backup-secret.ts';
 import { asPlainObject } from './allowed-calls.ts';
 import { httpError } from './guards.ts';

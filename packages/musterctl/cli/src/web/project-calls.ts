@@ -1,5 +1,5 @@
 import type { ApiClient } from '@muster/client';
-import { projectNamePattern } from '@muster/core';
+import { projectNamePattern } from '@muster/core/model/project';
 import type { JournalLine } from '@muster/protocol';
 import { formatJournalEntry, missingJournalMessage } from '@muster/cli-base/output/journal-lines';
 import { FailureLogCache } from '@muster/deploy/projects/failure-logs';

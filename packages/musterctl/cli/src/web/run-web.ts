@@ -1,6 +1,6 @@
 import { createServer } from 'node:http';
 import type { ApiClient } from '@muster/client';
-import { untilAborted } from '@muster/core';
+import { untilAborted } from '@muster/core/runtime/signals';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { untilInterrupted } from '@muster/cli-base/progress/until-interrupted';
 import { loopbackGuard, reverseProxyGuard } from './guards.ts';

@@ -1,4 +1,4 @@
-import { xFilesSectionName } from '@muster/core/files';
+import { xFilesSectionName } from '@muster/core/files/bundle-section';
 import type { ProjectPlanBody } from '@muster/protocol';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { runInterruptibly } from '@muster/cli-base/progress/until-interrupted';

@@ -1,6 +1,6 @@
 import type { ApiClient } from '@muster/client';
-import { atomicUndoRefusal, planAtomicUndo, reversedChanges } from '@muster/core';
-import type { AtomicRevision } from '@muster/core';
+import { atomicUndoRefusal, planAtomicUndo, reversedChanges } from '@muster/core/projects/atomic-undo';
+import type { AtomicRevision } from '@muster/core/projects/atomic-undo';
 import type { ProjectApplyRequest, RolloutBody } from '@muster/protocol';
 import { shortNameList } from '@muster/cli-base/output/fold-names';
 import type { PlanWithLocations } from './located-plan.ts';

@@ -1,5 +1,6 @@
 import type { ApiClient } from '@muster/client';
-import { describeAttempt, escapeControls } from '@muster/core';
+import { describeAttempt } from '@muster/core/status/follow-phrase';
+import { escapeControls } from '@muster/core/text/printable';
 import type {
   AttemptBody,
   AttemptLogBody,

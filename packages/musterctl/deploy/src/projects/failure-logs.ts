@@ -1,5 +1,5 @@
 import type { ApiClient } from '@muster/client';
-import { escapeControls } from '@muster/core';
+import { escapeControls } from '@muster/core/text/printable';
 import type { RolloutBody } from '@muster/protocol';
 import { shortNameList } from '@muster/cli-base/output/fold-names';
 import { labelAndEscape } from '@muster/cli-base/output/machine-label';

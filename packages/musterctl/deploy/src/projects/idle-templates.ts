@@ -1,15 +1,9 @@
-import {
-  handlersOf,
-  isTriggerUnit,
-  lastOption,
-  parseUnitName,
-  quotedSettingsLine,
-  templateOf,
-  templateOrName,
-  triggeredUnit,
-  tryParseUnitFile,
-} from '@muster/core';
-import type { UnitFile } from '@muster/core';
+import { isTriggerUnit, triggeredUnit } from '@muster/core/options/companions';
+import { handlersOf } from '@muster/core/options/dependencies';
+import { quotedSettingsLine } from '@muster/core/projects/start-advice';
+import { lastOption, tryParseUnitFile } from '@muster/core/unit-file/parser';
+import type { UnitFile } from '@muster/core/unit-file/parser';
+import { parseUnitName, templateOf, templateOrName } from '@muster/core/unit-file/unit-name';
 import type { ProjectApplyRequest, ProjectPlanBody } from '@muster/protocol';
 
 /** Warns of new templates of which nothing will run, unless muster.yaml asks for 0 instances. */

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { makeManifest } from '@muster/core/files';
+import { makeManifest } from '@muster/core/files/manifest';
 import type { UnitChangeWithPath, PlanWithLocations } from './located-plan.ts';
 import { withFileChanges } from './plan-files.ts';
 import { planLines } from './plan-lines.ts';

@@ -1,6 +1,9 @@
-import { getOrCreate, tryParseUnitFile, templateOf } from '@muster/core';
-import { xFilesSectionName, mayHaveBundles, readBundleLine } from '@muster/core/files';
-import type { Digest } from '@muster/core/files';
+import { readBundleLine } from '@muster/core/files/bundle-lines';
+import { xFilesSectionName, mayHaveBundles } from '@muster/core/files/bundle-section';
+import type { Digest } from '@muster/core/model/bundle';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { tryParseUnitFile } from '@muster/core/unit-file/parser';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import type { BundleDigestPair } from '@muster/artifacts/file-changes/compare-bundles';
 import type { PlanBundleSources } from '@muster/artifacts/file-changes/read-changes';

@@ -1,5 +1,7 @@
-import { escapeControls, parseUnitName, pluralize, templateOf, templateOrName } from '@muster/core';
-import { xFilesSectionName } from '@muster/core/files';
+import { xFilesSectionName } from '@muster/core/files/bundle-section';
+import { escapeControls } from '@muster/core/text/printable';
+import { pluralize } from '@muster/core/text/quantities';
+import { parseUnitName, templateOf, templateOrName } from '@muster/core/unit-file/unit-name';
 import { bundleChangeLines } from '@muster/artifacts/file-changes/change-lines';
 import { bundlePairKey } from '@muster/artifacts/file-changes/compare-bundles';
 import type { BundleChange } from '@muster/artifacts/file-changes/compare-bundles';

@@ -1,6 +1,6 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { escapeControls } from '@muster/core';
+import { escapeControls } from '@muster/core/text/printable';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { importBundleUploader } from '@muster/artifacts/files/files-resolver';

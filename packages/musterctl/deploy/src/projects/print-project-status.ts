@@ -1,5 +1,6 @@
-import { escapeControls, pluralize } from '@muster/core';
-import { describeTraffic, sumTrafficByMinute } from '@muster/core/routes';
+import { describeTraffic, sumTrafficByMinute } from '@muster/core/model/traffic';
+import { escapeControls } from '@muster/core/text/printable';
+import { pluralize } from '@muster/core/text/quantities';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { dataBackupLines } from '@muster/cli-base/output/backup-lines';
 import { leftDataLines } from '@muster/cli-base/output/left-data';

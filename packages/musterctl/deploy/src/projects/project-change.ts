@@ -1,5 +1,7 @@
 import { dirname } from 'node:path';
-import { dockerfileSourceOf, maxProjectUnits, templateOf } from '@muster/core';
+import { maxProjectUnits } from '@muster/core/model/project';
+import { dockerfileSourceOf } from '@muster/core/quadlet/images';
+import { templateOf } from '@muster/core/unit-file/unit-name';
 import {
   DirectoryError,
   diskFileReader,

@@ -1,4 +1,4 @@
-import { escapeControls } from '@muster/core';
+import { escapeControls } from '@muster/core/text/printable';
 import type { RoutesBody } from '@muster/protocol';
 
 /** A URL at which a project is published. */

@@ -1,4 +1,5 @@
-import { describeFollowedSource, escapeControls } from '@muster/core';
+import { describeFollowedSource } from '@muster/core/status/follow-phrase';
+import { escapeControls } from '@muster/core/text/printable';
 import type {
   FollowStatusBody,
   ProjectsBody,

@@ -1,6 +1,6 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { fallbackOnError } from '@muster/core';
+import { fallbackOnError } from '@muster/core/runtime/errors';
 import type { TrafficBody } from '@muster/protocol';
 
 /** Returns the last minute's traffic, or null if musterd cannot tell, as on a worker. */

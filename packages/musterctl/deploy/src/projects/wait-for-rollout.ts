@@ -1,6 +1,6 @@
 import { nullOnErrorCode, UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { hasFailedUnit, stuckRolloutMs } from '@muster/core';
+import { hasFailedUnit, stuckRolloutMs } from '@muster/core/projects/atomic-undo';
 import type { RolloutBody } from '@muster/protocol';
 import { isUnavailableError } from '@muster/cli-base/connection/api-errors';
 import { pollOperation } from '@muster/cli-base/progress/poll-operation';

@@ -1,5 +1,7 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { backoffMs, formatTimeSpan, succeeds, tryOrNull } from '@muster/core';
+import { backoffMs } from '@muster/core/runtime/backoff';
+import { succeeds, tryOrNull } from '@muster/core/runtime/errors';
+import { formatTimeSpan } from '@muster/core/text/time-span';
 import { BuildInterruptedError } from '@muster/builds/build-interrupted';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { DesiredProject } from '../projects/plan-project.ts';

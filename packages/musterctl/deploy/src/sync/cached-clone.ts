@@ -2,7 +2,7 @@ import { createHash, hash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { hostname, tmpdir } from 'node:os';
 import path from 'node:path';
-import { succeeds, tryOrNull } from '@muster/core';
+import { succeeds, tryOrNull } from '@muster/core/runtime/errors';
 import { syncCacheFile } from './commit-cache.ts';
 
 /*

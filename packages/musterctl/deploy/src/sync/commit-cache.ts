@@ -1,7 +1,9 @@
 import { hash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { parseUnitFile, serializeUnitFile, succeeds, tryOrNull, withImagePins } from '@muster/core';
+import { withImagePins } from '@muster/core/quadlet/pinned-images';
+import { succeeds, tryOrNull } from '@muster/core/runtime/errors';
+import { parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import type { CommitVariables } from './commit-variables.ts';
 

@@ -1,5 +1,6 @@
 import { posix } from 'node:path';
-import { formatBytes, getOrCreate } from '@muster/core';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { formatBytes } from '@muster/core/text/quantities';
 import type { DirectoryEntry, FileSystemReader, LinkTarget } from '@muster/project-files';
 import type { Git } from './git.ts';
 

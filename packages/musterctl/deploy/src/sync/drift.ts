@@ -1,4 +1,4 @@
-import { escapeControls } from '@muster/core';
+import { escapeControls } from '@muster/core/text/printable';
 import type { ProjectPlanBody, PlannedUnitChangeBody } from '@muster/protocol';
 import { groupInOrder, shortNameList } from '@muster/cli-base/output/fold-names';
 

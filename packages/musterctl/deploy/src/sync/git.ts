@@ -1,5 +1,6 @@
 import { execFileSync, spawn } from 'node:child_process';
-import { escapeControls, formatBytes } from '@muster/core';
+import { escapeControls } from '@muster/core/text/printable';
+import { formatBytes } from '@muster/core/text/quantities';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 
 /** A timeout is needed, because a hanging git would keep the timer from starting the next sync. */

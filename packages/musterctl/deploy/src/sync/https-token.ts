@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { escapeControls } from '@muster/core';
+import { escapeControls } from '@muster/core/text/printable';
 import { describeFsError } from '@muster/project-files';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import type { GitLogin } from './git.ts';

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
-import { escapeControls, tryOrNull } from '@muster/core';
+import { tryOrNull } from '@muster/core/runtime/errors';
+import { escapeControls } from '@muster/core/text/printable';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { borrowClone, changeClone } from './cached-clone.ts';
 import { GitCommitFiles } from './commit-tree.ts';

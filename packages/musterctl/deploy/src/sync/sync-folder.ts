@@ -1,8 +1,9 @@
 import { hash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { posix } from 'node:path';
-import { escapeControls, manualPage } from '@muster/core';
-import { previewPoolName } from '@muster/core/confinement';
+import { previewPoolName } from '@muster/core/projects/previews';
+import { manualPage } from '@muster/core/runtime/manual';
+import { escapeControls } from '@muster/core/text/printable';
 import { describeFsError, quoteWord } from '@muster/project-files';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import type { ConfirmOptions } from '@muster/cli-base/output/confirm';

@@ -1,8 +1,9 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { escapeControls, isCommitHeld, isCommitUndone } from '@muster/core';
-import { previewPoolName } from '@muster/core/confinement';
-import { bundlesNamedIn } from '@muster/core/files';
+import { bundlesNamedIn } from '@muster/core/files/bundle-lines';
+import { isCommitHeld, isCommitUndone } from '@muster/core/projects/commit-fate';
+import { previewPoolName } from '@muster/core/projects/previews';
+import { escapeControls } from '@muster/core/text/printable';
 import type { ProjectsBody, RolloutBody } from '@muster/protocol';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';

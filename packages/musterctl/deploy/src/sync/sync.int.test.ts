@@ -3,7 +3,7 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { recordVersion } from '@muster/core';
+import { recordVersion } from '@muster/core/model/releases';
 import { until } from '../../../../registry/src/testing/fixture.ts';
 import { CliCluster, m1 } from '../../../cli/src/testing/cli-cluster.ts';
 import type { Ended } from '../../../cli/src/testing/cli-cluster.ts';

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as fc from 'fast-check';
-import { optionValues, parseUnitFile } from '@muster/core';
+import { optionValues, parseUnitFile } from '@muster/core/unit-file/parser';
 import { diskFileReader } from '../directory/disk-tree.ts';
 import { formatProblem } from '../directory/problems.ts';
 import { writeFiles } from '../testing/write-files.ts';

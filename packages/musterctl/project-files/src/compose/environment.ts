@@ -1,4 +1,5 @@
-import { describeFsError, maxCredentialBytes } from '@muster/core';
+import { maxCredentialBytes } from '@muster/core/model/credential';
+import { describeFsError } from '@muster/core/runtime/file-problem';
 import { quoteWord } from './unit-builder.ts';
 import type { UnitBuilder } from './unit-builder.ts';
 import {

@@ -1,5 +1,6 @@
 import { dirname, join } from 'node:path';
-import { tryOrNull, UsageError } from '@muster/core';
+import { UsageError } from '@muster/core/runtime/command-errors';
+import { tryOrNull } from '@muster/core/runtime/errors';
 import { musterYamlFileName } from '../directory/file-names.ts';
 import type { FileSystemReader } from '../directory/file-tree.ts';
 import { listDirectoryLayer } from '../directory/list-layer.ts';

@@ -1,5 +1,5 @@
 import { isAbsolute, join } from 'node:path';
-import { qualifiedImageName } from '@muster/core';
+import { qualifiedImageName } from '@muster/core/quadlet/images';
 import type { UnitBuilder } from './unit-builder.ts';
 import {
   entriesOf,

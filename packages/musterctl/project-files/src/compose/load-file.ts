@@ -1,5 +1,5 @@
 import { dirname, isAbsolute, join, relative } from 'node:path';
-import { getOrCreate } from '@muster/core';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { mergeValues } from './merge-values.ts';
 import { parseComposeYaml } from './parse-yaml.ts';
 import { composeValueAtPath, entriesOf, itemsOf, refuse, textOf } from './values.ts';

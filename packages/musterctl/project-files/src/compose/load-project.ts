@@ -1,6 +1,7 @@
 import { isAbsolute, join } from 'node:path';
-import { encryptionToolOf, tryOrNull } from '@muster/core';
-import type { UnitFile } from '@muster/core';
+import { tryOrNull } from '@muster/core/runtime/errors';
+import { encryptionToolOf } from '@muster/core/unit-file/encrypted-variables';
+import type { UnitFile } from '@muster/core/unit-file/parser';
 import type { FileSystemReader } from '../directory/file-tree.ts';
 import { readTextOrReport } from '../directory/read-text.ts';
 import { maxFileBytes } from '../disk/read-file.ts';

@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { optionValues } from '@muster/core';
+import { optionValues } from '@muster/core/unit-file/parser';
 import type { ComposeProject } from './load-project.ts';
 import { replicaCount } from './replicas.ts';
 import { quoteWord } from './unit-builder.ts';

@@ -1,4 +1,4 @@
-import { localDataMounts } from '@muster/core';
+import { localDataMounts } from '@muster/core/options/sticky';
 import type { ComposeProject } from './load-project.ts';
 import { replicaCount } from './replicas.ts';
 import { UnitBuilder } from './unit-builder.ts';

@@ -1,5 +1,5 @@
 import * as yaml from 'yaml';
-import { yamlAliasTargets, yamlLimitProblem } from '@muster/core';
+import { yamlAliasTargets, yamlLimitProblem } from '@muster/core/text/yaml-limits';
 import { entriesOf, refuse } from './values.ts';
 import type { ComposeValue } from './values.ts';
 

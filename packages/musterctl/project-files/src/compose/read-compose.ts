@@ -1,5 +1,6 @@
 import { basename, resolve } from 'node:path';
-import { projectNamePattern, UsageError } from '@muster/core';
+import { projectNamePattern } from '@muster/core/model/project';
+import { UsageError } from '@muster/core/runtime/command-errors';
 import { parseProjectSettings } from '../directory/parse-settings.ts';
 import { compareLocations } from '../directory/problems.ts';
 import type { DirectoryProblem } from '../directory/problems.ts';

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { tryOrNull } from '@muster/core';
+import { tryOrNull } from '@muster/core/runtime/errors';
 import type { ComposeProject } from './load-project.ts';
 import { volumeKeyOf } from './mounts.ts';
 import type { Mount } from './mounts.ts';

@@ -1,5 +1,6 @@
-import { isSystemdTrue, lastOption, localDataMounts, optionValues } from '@muster/core';
-import type { UnitFile } from '@muster/core';
+import { localDataMounts } from '@muster/core/options/sticky';
+import { isSystemdTrue, lastOption, optionValues } from '@muster/core/unit-file/parser';
+import type { UnitFile } from '@muster/core/unit-file/parser';
 import { addEnvironment, addSecretFiles } from './environment.ts';
 import { addImage } from './images.ts';
 import type { BuildMode, ImageBuild } from './images.ts';

@@ -1,6 +1,7 @@
 import { scryptSync } from 'node:crypto';
-import { composeSecretName, maxCredentialBytes, optionValues } from '@muster/core';
-import type { UnitFile } from '@muster/core';
+import { composeSecretName, maxCredentialBytes } from '@muster/core/model/credential';
+import { optionValues } from '@muster/core/unit-file/parser';
+import type { UnitFile } from '@muster/core/unit-file/parser';
 import type { OptionWithLocation } from '../directory/merge-options.ts';
 import type { ComposeProject } from './load-project.ts';
 import { refuse, composeValueAtPath } from './values.ts';

@@ -1,4 +1,5 @@
-import { closestWordWithin, parseTimeSpan } from '@muster/core';
+import { closestWordWithin } from '@muster/core/text/suggestions';
+import { parseTimeSpan } from '@muster/core/text/time-span';
 import { formatProblem } from '../directory/problems.ts';
 import type { DirectoryProblem } from '../directory/problems.ts';
 

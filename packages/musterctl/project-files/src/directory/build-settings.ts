@@ -1,5 +1,6 @@
-import { parseBytes, parseTimeSpan } from '@muster/core';
-import { readFileSources } from '@muster/core/files';
+import { readFileSources } from '@muster/core/files/sources';
+import { parseBytes } from '@muster/core/text/quantities';
+import { parseTimeSpan } from '@muster/core/text/time-span';
 import type { OptionWithLocation } from './merge-options.ts';
 import type { FileLocation, ProblemCallback } from './problems.ts';
 

@@ -1,9 +1,6 @@
-import {
-  parseUnitName,
-  quotedSettingsLine,
-  readUnitListOption,
-  templateOrName,
-} from '@muster/core';
+import { readUnitListOption } from '@muster/core/options/option-values';
+import { quotedSettingsLine } from '@muster/core/projects/start-advice';
+import { parseUnitName, templateOrName } from '@muster/core/unit-file/unit-name';
 import type { DependencyLink, DirectoryLayer } from './list-layer.ts';
 import { mergeDropInOptions } from './merge-options.ts';
 import type { OptionWithLocation } from './merge-options.ts';

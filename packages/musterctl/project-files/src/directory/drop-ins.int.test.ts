@@ -1,7 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
-import { parseUnitName, serializeUnitFile, templateOf } from '@muster/core';
+import { serializeUnitFile } from '@muster/core/unit-file/parser';
+import { parseUnitName, templateOf } from '@muster/core/unit-file/unit-name';
 import { noUserManagerReason, startUserManager } from '@muster/systemd/testing';
 import type { UserManager } from '@muster/systemd/testing';
 import { writeFiles } from '../testing/write-files.ts';

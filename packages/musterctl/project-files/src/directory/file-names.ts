@@ -1,12 +1,7 @@
 import path from 'node:path';
-import {
-  closestWordWithin,
-  isUnitType,
-  parseUnitName,
-  quadletUnitName,
-  unitTypes,
-  withDefaultSuffix,
-} from '@muster/core';
+import { quadletUnitName } from '@muster/core/quadlet/file-names';
+import { closestWordWithin } from '@muster/core/text/suggestions';
+import { isUnitType, parseUnitName, unitTypes, withDefaultSuffix } from '@muster/core/unit-file/unit-name';
 
 export const musterYamlFileName = 'muster.yaml';
 

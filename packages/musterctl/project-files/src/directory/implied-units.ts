@@ -1,11 +1,7 @@
-import {
-  impliedDependencyLines,
-  missingStartedInstances,
-  projectDependencyWarnings,
-  serializeUnitFile,
-  templateOrName,
-  unusedJobWarning,
-} from '@muster/core';
+import { unusedJobWarning } from '@muster/core/projects/start-advice';
+import { impliedDependencyLines, missingStartedInstances, projectDependencyWarnings } from '@muster/core/projects/unit-dependencies';
+import { serializeUnitFile } from '@muster/core/unit-file/parser';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import { impliedMachineOfAdder } from './keep-together.ts';
 import { mergeDropInOptions } from './merge-options.ts';
 import type { DirectoryUnit } from './read-directory.ts';

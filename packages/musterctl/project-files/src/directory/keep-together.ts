@@ -1,14 +1,10 @@
-import {
-  hasPlacementOption,
-  impliedMachineOf,
-  isNamedByMachineOf,
-  parseRequirements,
-  readUnitListOption,
-  serializeUnitFile,
-  templateOrName,
-  togetherTargetName,
-} from '@muster/core';
-import type { CompanionUnit } from '@muster/core';
+import type { CompanionUnit } from '@muster/core/options/companions';
+import { hasPlacementOption, impliedMachineOf, togetherTargetName } from '@muster/core/options/implied-placement';
+import { isNamedByMachineOf } from '@muster/core/options/machine-of';
+import { readUnitListOption } from '@muster/core/options/option-values';
+import { parseRequirements } from '@muster/core/options/requirements';
+import { serializeUnitFile } from '@muster/core/unit-file/parser';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import { compareByCodeUnit } from './file-names.ts';
 import { mergeDropInOptions } from './merge-options.ts';
 import type { DirectoryUnit } from './read-directory.ts';

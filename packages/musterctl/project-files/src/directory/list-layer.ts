@@ -1,12 +1,8 @@
 import { join } from 'node:path';
-import {
-  describeFsError,
-  isUnitType,
-  quadletTypeOf,
-  templateOf,
-  tryOrNull,
-  unsupportedQuadletReason,
-} from '@muster/core';
+import { quadletTypeOf, unsupportedQuadletReason } from '@muster/core/quadlet/file-names';
+import { tryOrNull } from '@muster/core/runtime/errors';
+import { describeFsError } from '@muster/core/runtime/file-problem';
+import { isUnitType, templateOf } from '@muster/core/unit-file/unit-name';
 import { maxFileBytes } from '../disk/read-file.ts';
 import {
   compareByCodeUnit,

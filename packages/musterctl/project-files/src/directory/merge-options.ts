@@ -1,5 +1,5 @@
-import { groupBy } from '@muster/core';
-import type { UnitOption } from '@muster/core';
+import { groupBy } from '@muster/core/runtime/group-by';
+import type { UnitOption } from '@muster/core/unit-file/parser';
 import type { FileLocation } from './problems.ts';
 
 /** An option with the file and line that it comes from. */

@@ -1,16 +1,11 @@
 import type * as Yaml from 'yaml';
-import {
-  yamlAliasTargets,
-  checkUnitName,
-  desiredStates,
-  maxProjectUnits,
-  maxUnitsPerRequest,
-  parseSystemdBoolean,
-  parseUnitName,
-  projectNamePattern,
-  yamlLimitProblem,
-} from '@muster/core';
-import type { DesiredState } from '@muster/core';
+import { maxProjectUnits, projectNamePattern } from '@muster/core/model/project';
+import { desiredStates } from '@muster/core/model/unit';
+import type { DesiredState } from '@muster/core/model/unit';
+import { yamlAliasTargets, yamlLimitProblem } from '@muster/core/text/yaml-limits';
+import { parseSystemdBoolean } from '@muster/core/unit-file/parser';
+import { maxUnitsPerRequest } from '@muster/core/unit-file/size-limits';
+import { checkUnitName, parseUnitName } from '@muster/core/unit-file/unit-name';
 import { loadYaml } from './load-yaml.cjs';
 import { readBuildSettings, readImageSettings } from './build-settings.ts';
 import type { BuildSettings, ImageSettings, YamlValue } from './build-settings.ts';

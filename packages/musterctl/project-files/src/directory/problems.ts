@@ -1,4 +1,4 @@
-import { CommandFailedError } from '@muster/core';
+import { CommandFailedError } from '@muster/core/runtime/command-errors';
 import { compareByCodeUnit } from './file-names.ts';
 
 /** A position in a file. */

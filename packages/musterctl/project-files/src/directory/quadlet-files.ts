@@ -1,5 +1,6 @@
-import { quadletPlaceholderOption, quadletTypeOf, quadletUnitName } from '@muster/core';
-import type { UnitOption } from '@muster/core';
+import { quadletTypeOf, quadletUnitName } from '@muster/core/quadlet/file-names';
+import { quadletPlaceholderOption } from '@muster/core/quadlet/stored-text';
+import type { UnitOption } from '@muster/core/unit-file/parser';
 
 /** Checks for a Quadlet volume or network file, which is embedded in the units that use it. */
 export function isVolumeOrNetwork(fileName: string): boolean {

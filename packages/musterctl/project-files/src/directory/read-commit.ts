@@ -1,6 +1,6 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join, posix } from 'node:path';
-import { tryOrNull } from '@muster/core';
+import { tryOrNull } from '@muster/core/runtime/errors';
 import { findRepositoryRoot } from './disk-tree.ts';
 import { hasUnitType, musterYamlFileName } from './file-names.ts';
 

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { optionsWithLineNumbers } from '@muster/core';
+import { optionsWithLineNumbers } from '@muster/core/unit-file/parser';
 import { writeFiles } from '../testing/write-files.ts';
 import type { Files } from '../testing/write-files.ts';
 import type { FileSystemReader } from './file-tree.ts';

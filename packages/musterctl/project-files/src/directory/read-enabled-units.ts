@@ -1,12 +1,8 @@
-import {
-  checkUnitName,
-  lastOption,
-  nameOfTriggeredUnit,
-  parseUnitName,
-  readUnitListOption,
-  templateOrName,
-  unitsPulledIn,
-} from '@muster/core';
+import { nameOfTriggeredUnit } from '@muster/core/options/companions';
+import { unitsPulledIn } from '@muster/core/options/dependencies';
+import { readUnitListOption } from '@muster/core/options/option-values';
+import { lastOption } from '@muster/core/unit-file/parser';
+import { checkUnitName, parseUnitName, templateOrName } from '@muster/core/unit-file/unit-name';
 import { diskFileReader } from './disk-tree.ts';
 import { musterYamlFileName } from './file-names.ts';
 import type { FileSystemReader } from './file-tree.ts';

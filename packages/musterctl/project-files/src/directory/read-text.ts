@@ -1,4 +1,6 @@
-import { describeFsError, decodeText, TextEncodingError } from '@muster/core';
+import { TextEncodingError } from '@muster/core/runtime/errors';
+import { describeFsError } from '@muster/core/runtime/file-problem';
+import { decodeText } from '@muster/core/text/decode-text';
 import { maxFileBytes } from '../disk/read-file.ts';
 import type { FileSystemReader } from './file-tree.ts';
 import type { DirectoryProblem, ProblemCallback } from './problems.ts';

@@ -1,13 +1,8 @@
-import {
-  enclosingSlices,
-  getOrCreate,
-  lastOption,
-  parseSystemdBoolean,
-  quadletUnitName,
-  requiredMounts,
-  unitsThatEnable,
-} from '@muster/core';
-import type { UnitFile } from '@muster/core';
+import { enclosingSlices, requiredMounts, unitsThatEnable } from '@muster/core/options/dependencies';
+import { quadletUnitName } from '@muster/core/quadlet/file-names';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { lastOption, parseSystemdBoolean } from '@muster/core/unit-file/parser';
+import type { UnitFile } from '@muster/core/unit-file/parser';
 import { startRelationsOf } from './who-starts.ts';
 
 type NamedFile = UnitFile & { readonly name: string };

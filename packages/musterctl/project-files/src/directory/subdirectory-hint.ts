@@ -1,5 +1,6 @@
 import { join, resolve } from 'node:path';
-import { shortList, tryOrNull } from '@muster/core';
+import { tryOrNull } from '@muster/core/runtime/errors';
+import { shortList } from '@muster/core/text/first-few';
 import { diskFileReader } from './disk-tree.ts';
 import { compareByCodeUnit, hasUnitType, musterYamlFileName } from './file-names.ts';
 import type { DirectoryEntry, FileSystemReader } from './file-tree.ts';

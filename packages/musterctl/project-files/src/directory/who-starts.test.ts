@@ -1,5 +1,5 @@
-import { parseUnitFile } from '@muster/core';
-import type { DesiredState } from '@muster/core';
+import type { DesiredState } from '@muster/core/model/unit';
+import { parseUnitFile } from '@muster/core/unit-file/parser';
 import { startHintsOf } from './who-starts.ts';
 
 const job = '[Service]\nType=oneshot\nExecStart=/bin/true\n';

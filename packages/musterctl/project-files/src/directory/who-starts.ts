@@ -1,15 +1,11 @@
-import {
-  getOrCreate,
-  handlersOf,
-  lastOption,
-  parseRequirements,
-  parseUnitName,
-  readUnitListOption,
-  templateOf,
-  unitsPulledIn,
-  unitsThatEnable,
-} from '@muster/core';
-import type { DesiredState, UnitFile } from '@muster/core';
+import type { DesiredState } from '@muster/core/model/unit';
+import { handlersOf, unitsPulledIn, unitsThatEnable } from '@muster/core/options/dependencies';
+import { readUnitListOption } from '@muster/core/options/option-values';
+import { parseRequirements } from '@muster/core/options/requirements';
+import { getOrCreate } from '@muster/core/runtime/get-or-create';
+import { lastOption } from '@muster/core/unit-file/parser';
+import type { UnitFile } from '@muster/core/unit-file/parser';
+import { parseUnitName, templateOf } from '@muster/core/unit-file/unit-name';
 
 type NamedFile = UnitFile & { readonly name: string };
 

@@ -1,1 +1,1 @@
-export { describeFsError } from '@muster/core';
+export { describeFsError } from '@muster/core/runtime/file-problem';

@@ -1,5 +1,5 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
-import { formatBytes } from '@muster/core';
+import { formatBytes } from '@muster/core/text/quantities';
 
 /** The size limit for reading a file. The cluster's limit is lower, but excludes comments. */
 export const maxFileBytes = 16 * 1024 * 1024;

@@ -1,4 +1,4 @@
-import { isPodmanBefore } from '@muster/core';
+import { isPodmanBefore } from '@muster/core/quadlet/podman-version';
 import { findNeededStages, flagValues, mountsOf } from './stages.ts';
 import type { Mount, StageInstruction } from './stages.ts';
 

@@ -1,10 +1,6 @@
-import {
-  isSystemdTrue,
-  lastOption,
-  parseUnitName,
-  quadletTypeIn,
-  templateOrName,
-} from '@muster/core';
+import { quadletTypeIn } from '@muster/core/quadlet/stored-text';
+import { isSystemdTrue, lastOption } from '@muster/core/unit-file/parser';
+import { parseUnitName, templateOrName } from '@muster/core/unit-file/unit-name';
 import type { DirectoryUnit } from '../directory/read-directory.ts';
 import type { Production } from './environment.ts';
 import { qualifiedName, renameOption } from './rename-option.ts';

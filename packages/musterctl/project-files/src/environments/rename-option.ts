@@ -1,5 +1,6 @@
-import { embeddedSectionPrefix, quadletTypeOf } from '@muster/core';
-import type { UnitOption } from '@muster/core';
+import { quadletTypeOf } from '@muster/core/quadlet/file-names';
+import { embeddedSectionPrefix } from '@muster/core/quadlet/stored-text';
+import type { UnitOption } from '@muster/core/unit-file/parser';
 
 type Root = (typeof directoryRoots)[keyof typeof directoryRoots];
 

@@ -1,18 +1,14 @@
-import {
-  CommandFailedError,
-  compileGlob,
-  environmentVariables,
-  parseRequirements,
-  parseUnitName,
-  projectNamePattern,
-  quadletTypeIn,
-  quadletUnitName,
-  serializeUnitFile,
-  templateOrName,
-  UsageError,
-} from '@muster/core';
-import { expandNameSpecifiers } from '@muster/core/files';
-import { hostInEnvironment } from '@muster/core/routes';
+import { expandNameSpecifiers } from '@muster/core/files/paths';
+import { projectNamePattern } from '@muster/core/model/project';
+import { hostInEnvironment } from '@muster/core/model/route';
+import { parseRequirements } from '@muster/core/options/requirements';
+import { environmentVariables } from '@muster/core/projects/environment-variables';
+import { quadletUnitName } from '@muster/core/quadlet/file-names';
+import { quadletTypeIn } from '@muster/core/quadlet/stored-text';
+import { CommandFailedError, UsageError } from '@muster/core/runtime/command-errors';
+import { compileGlob } from '@muster/core/text/glob';
+import { serializeUnitFile } from '@muster/core/unit-file/parser';
+import { parseUnitName, templateOrName } from '@muster/core/unit-file/unit-name';
 import { diskFileReader } from '../directory/disk-tree.ts';
 import { isUnitGlob } from '../directory/file-names.ts';
 import type { FileSystemReader } from '../directory/file-tree.ts';

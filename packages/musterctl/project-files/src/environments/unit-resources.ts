@@ -1,14 +1,11 @@
-import {
-  dockerRunWritableMounts,
-  expandSpecifiers,
-  isSystemdTrue,
-  lastOption,
-  parseRequirements,
-  splitArguments,
-  writableQuadletMounts,
-} from '@muster/core';
-import type { UnitFile } from '@muster/core';
-import { expandNameSpecifiers, pathBelow, pathExpander, readFileSources } from '@muster/core/files';
+import { expandNameSpecifiers, pathBelow, pathExpander } from '@muster/core/files/paths';
+import { readFileSources } from '@muster/core/files/sources';
+import { parseRequirements } from '@muster/core/options/requirements';
+import { splitArguments } from '@muster/core/quadlet/images';
+import { dockerRunWritableMounts, writableQuadletMounts } from '@muster/core/quadlet/mounts';
+import { isSystemdTrue, lastOption } from '@muster/core/unit-file/parser';
+import type { UnitFile } from '@muster/core/unit-file/parser';
+import { expandSpecifiers } from '@muster/core/unit-file/unit-name';
 import type { OptionWithLocation } from '../directory/merge-options.ts';
 import type { DirectoryUnit } from '../directory/read-directory.ts';
 import { optionKey, unitListOption } from './rename-option.ts';

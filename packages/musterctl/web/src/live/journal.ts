@@ -1,4 +1,4 @@
-import { Mutex } from '@muster/core/browser';
+import { Mutex } from '@muster/core/runtime/concurrency';
 import { parseJournalLine } from '../model/journal-line.ts';
 import type { JournalLine } from '../model/journal-line.ts';
 import { maxTextLength } from '../model/text.ts';

@@ -1,4 +1,4 @@
-import { realTimer } from '@muster/core/browser';
+import { realTimer } from '@muster/core/runtime/timeout';
 
 /** Resolves after the time, or at once when the signal aborts. */
 export function sleep(ms: number, signal = new AbortController().signal): Promise<void> {

@@ -1,4 +1,6 @@
-import { conditionOf, needsAttention, templateOrName } from '@muster/core/browser';
+import { conditionOf } from '@muster/core/status/condition';
+import { needsAttention } from '@muster/core/status/failure-phrases';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import type { EventBody } from '@muster/protocol';
 import { formatNumber, isTemplate } from './text.ts';
 

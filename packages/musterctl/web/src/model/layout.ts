@@ -1,4 +1,4 @@
-import { groupBy } from '@muster/core/browser';
+import { groupBy } from '@muster/core/runtime/group-by';
 import type { Cluster, Machine } from './cluster.ts';
 import { naturalOrder } from './text.ts';
 

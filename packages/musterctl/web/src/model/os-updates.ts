@@ -1,5 +1,6 @@
-import type { ClusterProblemCode } from '@muster/core';
-import { describeUndo, shortList } from '@muster/core/browser';
+import type { ClusterProblemCode } from '@muster/core/status/problems';
+import { shortList } from '@muster/core/text/first-few';
+import { describeUndo } from '@muster/core/updates/package-undo';
 import type { ClusterResponses, Machine } from './cluster.ts';
 import { reportedHealth } from './problems.ts';
 import { formatAgo, joinWithDots, pluralize } from './text.ts';

@@ -1,4 +1,4 @@
-import { shortList } from '@muster/core/browser';
+import { shortList } from '@muster/core/text/first-few';
 import type {
   AlertSettingsBody,
   BackupStorageBody,

@@ -1,4 +1,4 @@
-import { concernsProject } from '@muster/core/browser';
+import { concernsProject } from '@muster/core/status/project-problems';
 import type { ProjectsBody } from '@muster/protocol';
 import type { Cluster, Copy } from './cluster.ts';
 import { concernsRoute, mainProblems } from './problems.ts';

@@ -1,10 +1,6 @@
-import type { Condition } from '@muster/core';
-import {
-  healthCheckNote,
-  explainFailure,
-  keptCopyNote,
-  needsAttention,
-} from '@muster/core/browser';
+import { keptCopyNote } from '@muster/core/recovery/restore';
+import type { Condition } from '@muster/core/status/condition';
+import { healthCheckNote, explainFailure, needsAttention } from '@muster/core/status/failure-phrases';
 import type { RoutesBody, UnitStateBody } from '@muster/protocol';
 
 /** The display statuses, worst first. `pending` means that no machine can take the unit. */

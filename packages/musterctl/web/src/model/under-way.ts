@@ -1,4 +1,5 @@
-import { groupBy, shortList } from '@muster/core/browser';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { shortList } from '@muster/core/text/first-few';
 import type { OsUpdatesBody } from '@muster/protocol';
 import type { Cluster, ClusterResponses } from './cluster.ts';
 import { formatNumber, joinWithDots, pluralize } from './text.ts';

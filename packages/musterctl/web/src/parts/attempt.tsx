@@ -1,4 +1,4 @@
-import { describeAttempt } from '@muster/core/browser';
+import { describeAttempt } from '@muster/core/status/follow-phrase';
 import type { AttemptBody, AttemptLogBody } from '@muster/protocol';
 import { usePolledJson, useRightsOnProject } from './hooks.ts';
 import { Text } from './text.tsx';

@@ -1,4 +1,6 @@
-import { backupUnitsOf, formatBytes, shortList } from '@muster/core/browser';
+import { backupUnitsOf } from '@muster/core/data/backup-names';
+import { shortList } from '@muster/core/text/first-few';
+import { formatBytes } from '@muster/core/text/quantities';
 import type { DataBackupsBody } from '@muster/protocol';
 import { requestJson } from '../live/requests.ts';
 import { reportedHealth } from '../model/problems.ts';

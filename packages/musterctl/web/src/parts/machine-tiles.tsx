@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { groupBy, templateOrName, parseUnitName } from '@muster/core/browser';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { templateOrName, parseUnitName } from '@muster/core/unit-file/unit-name';
 import { machineBadge } from '../model/cluster.ts';
 import type { Copy, Machine } from '../model/cluster.ts';
 import { isProblemStatus, statusLabel } from '../model/status.ts';

@@ -1,5 +1,6 @@
 import { useMemo } from 'preact/hooks';
-import { groupBy, shortList } from '@muster/core/browser';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { shortList } from '@muster/core/text/first-few';
 import type { RolloutBody } from '@muster/protocol';
 import { projectHealth, revisionSource } from '../model/project.ts';
 import { problemsFirst } from '../model/status.ts';

@@ -1,4 +1,4 @@
-import { describeTraffic, formatTraffic, sumTrafficByMinute } from '@muster/core/browser';
+import { describeTraffic, formatTraffic, sumTrafficByMinute } from '@muster/core/model/traffic';
 import type { CredentialListBody, ProjectRevisionsBody, TrafficBody } from '@muster/protocol';
 import { minuteMs } from '../model/events.ts';
 import { chooseLabels, roundUpScale } from '../model/plots.ts';

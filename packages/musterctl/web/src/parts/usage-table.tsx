@@ -1,6 +1,7 @@
 import { useRef } from 'preact/hooks';
-import { formatBytes, usageBetweenSamples } from '@muster/core/browser';
-import type { CopyUsage } from '@muster/core/browser';
+import { usageBetweenSamples } from '@muster/core/model/usage';
+import type { CopyUsage } from '@muster/core/model/usage';
+import { formatBytes } from '@muster/core/text/quantities';
 import type { UsageBody } from '@muster/protocol';
 import { requestJson } from '../live/requests.ts';
 import { sleep } from '../live/waiting.ts';

@@ -1,5 +1,5 @@
-import type { ClusterProblemCode } from '@muster/core';
-import { groupBy } from '@muster/core/browser';
+import { groupBy } from '@muster/core/runtime/group-by';
+import type { ClusterProblemCode } from '@muster/core/status/problems';
 import type { RoutesBody } from '@muster/protocol';
 import type { Machine } from '../model/cluster.ts';
 import { machineUpdates } from '../model/os-updates.ts';

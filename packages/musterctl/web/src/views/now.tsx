@@ -1,5 +1,6 @@
 import { useMemo } from 'preact/hooks';
-import { shortList, describeQuorum } from '@muster/core/browser';
+import { describeQuorum } from '@muster/core/recovery/servers';
+import { shortList } from '@muster/core/text/first-few';
 import type { Cluster } from '../model/cluster.ts';
 import { epochMinuteOf, groupEventsIntoLines } from '../model/events.ts';
 import { mainProblems } from '../model/problems.ts';

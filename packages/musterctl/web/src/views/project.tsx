@@ -1,5 +1,5 @@
 import { useMemo } from 'preact/hooks';
-import { describeFollowedSource } from '@muster/core/browser';
+import { describeFollowedSource } from '@muster/core/status/follow-phrase';
 import { projectHealth, revisionSource } from '../model/project.ts';
 import type { Project } from '../model/project.ts';
 import { joinWithDots } from '../model/text.ts';

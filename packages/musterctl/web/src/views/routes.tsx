@@ -1,5 +1,5 @@
 import { useRef, useState } from 'preact/hooks';
-import { shortList } from '@muster/core/browser';
+import { shortList } from '@muster/core/text/first-few';
 import type { RoutesBody } from '@muster/protocol';
 import { machineName } from '../model/cluster.ts';
 import { concernsRoute } from '../model/problems.ts';

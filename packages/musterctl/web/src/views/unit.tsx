@@ -1,5 +1,7 @@
 import { useMemo, useRef, useState } from 'preact/hooks';
-import { groupBy, shortList, parseUnitName } from '@muster/core/browser';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { shortList } from '@muster/core/text/first-few';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import type { PlacementExplainBody, UnitDetailBody } from '@muster/protocol';
 import { unitApiPath } from '../live/requests.ts';
 import { machineName } from '../model/cluster.ts';

@@ -1,6 +1,7 @@
 import { useMemo, useState } from 'preact/hooks';
-import { groupBy, templateOrName, parseUnitName } from '@muster/core/browser';
-import type { NonEmptyArray } from '@muster/core/browser';
+import { groupBy } from '@muster/core/runtime/group-by';
+import type { NonEmptyArray } from '@muster/core/runtime/group-by';
+import { templateOrName, parseUnitName } from '@muster/core/unit-file/unit-name';
 import { machineBadge, machineName } from '../model/cluster.ts';
 import type { Cluster, Unit } from '../model/cluster.ts';
 import {

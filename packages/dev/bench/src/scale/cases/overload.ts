@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
-import { messageOf } from '@muster/core';
+import { messageOf } from '@muster/core/runtime/errors';
 import { seconds } from '../../row.ts';
 import type { Row } from '../../row.ts';
 import { costOf, describeCost } from '../cost.ts';

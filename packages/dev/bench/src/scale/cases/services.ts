@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import { selectedFiles } from '@muster/core/files';
+import { selectedFiles } from '@muster/core/files/selection';
 import { gzipFileStream } from '@muster/files';
 import { waitFor } from '@muster/lab/lab';
 import type { Row } from '../../row.ts';

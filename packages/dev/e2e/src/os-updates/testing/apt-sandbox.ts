@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import type { InstallScope, PackageReport } from '@muster/core';
+import type { InstallScope, PackageReport } from '@muster/core/model/package-updates';
 import { AptRepository, fileServer } from '@muster/lab/fixtures/apt-repository';
 import { runProgram } from '@muster/systemd';
 import { Apt } from '@muster/updates';

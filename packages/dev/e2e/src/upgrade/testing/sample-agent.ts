@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { SampleMachine } from '@muster/lab/samples/sample';
 import { FileCheckpointStore } from '@muster/systemd';
 import { planUnitTask } from '../../../../../agent/src/decide/plan.ts';

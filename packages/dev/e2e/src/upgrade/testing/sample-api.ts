@@ -1,8 +1,9 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { createApiServer } from '@muster/api';
-import type { Clock, UnitInspector } from '@muster/core';
-import type { BundleStore } from '@muster/core/files';
+import type { BundleStore } from '@muster/core/interfaces/bundle-store';
+import type { UnitInspector } from '@muster/core/interfaces/inspector';
+import type { Clock } from '@muster/core/runtime/clock';
 import type { Sample } from '@muster/lab/samples/sample';
 import { eventKey } from '@muster/registry';
 import { restoreBundles, unpackBackup } from '../../../../../cluster-backup/src/index.ts';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { readMachineNotes } from '@muster/core/recovery';
-import { VirtualClock } from '@muster/core/testing';
+import { readMachineNotes } from '@muster/core/recovery/machine-notes';
+import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { MemoryStore, openFakeRegistry } from '@muster/registry';
 import type { Registry } from '@muster/registry';
 import { memoryUnitHost } from '@muster/sim/in-memory/unit-host';

@@ -1,6 +1,6 @@
 import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { Clock } from '@muster/core';
+import type { Clock } from '@muster/core/runtime/clock';
 import type { Files, Sample } from '@muster/lab/samples/sample';
 import { MemoryStore, openFakeRegistry } from '@muster/registry';
 import type { Registry } from '@muster/registry';

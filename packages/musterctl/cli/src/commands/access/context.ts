@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { escapeControls } from '@muster/core';
+import { escapeControls } from '@muster/core/text/printable';
 import { certificateExpiryOf } from '@muster/trust';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';

@@ -1,7 +1,7 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { urlOfAddress, WrongClusterError } from '@muster/client';
-import { InvalidInputError } from '@muster/core';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import { readTokenArgument } from '@muster/cli-base/args/read-secret';
 import type { CommandContext } from '@muster/cli-base/connection/context';

@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
-import { parseTimeSpan } from '@muster/core';
-import type { InitRequest } from '@muster/core';
+import type { InitRequest } from '@muster/core/interfaces/setup';
+import { parseTimeSpan } from '@muster/core/text/time-span';
 import { readTokenArgument } from '@muster/cli-base/args/read-secret';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { spawnMusterdSetup } from '@muster/cli-base/connection/run-setup';

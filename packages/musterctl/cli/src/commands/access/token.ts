@@ -1,13 +1,9 @@
 import { Argument, InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
-import {
-  accessRoles,
-  allProjects,
-  InvalidInputError,
-  isMachineRole,
-  parseTimeSpan,
-} from '@muster/core';
-import type { AccessRole } from '@muster/core';
+import { accessRoles, allProjects, isMachineRole } from '@muster/core/model/access';
+import type { AccessRole } from '@muster/core/model/access';
+import { InvalidInputError } from '@muster/core/runtime/errors';
+import { parseTimeSpan } from '@muster/core/text/time-span';
 import type { TokenInfoBody } from '@muster/protocol';
 import { apiPort, idOfToken, describeRole } from '@muster/trust';
 import { UsageError } from '@muster/cli-base/args/errors';

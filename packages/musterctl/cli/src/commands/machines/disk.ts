@@ -1,7 +1,9 @@
 import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { escapeControls, forEachLimited, formatBytes, pluralize } from '@muster/core';
+import { forEachLimited } from '@muster/core/runtime/concurrency';
+import { escapeControls } from '@muster/core/text/printable';
+import { formatBytes, pluralize } from '@muster/core/text/quantities';
 import type { DiskFreedBody, DiskUsageBody } from '@muster/protocol';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';

@@ -1,4 +1,5 @@
-import { hashUnitFile, parseUnitFile, recordVersion } from '@muster/core';
+import { recordVersion } from '@muster/core/model/releases';
+import { hashUnitFile, parseUnitFile } from '@muster/core/unit-file/parser';
 import { until } from '../../../../../registry/src/testing/fixture.ts';
 import { m1, m2, simple, useCliCluster } from '../../testing/cli-cluster.ts';
 

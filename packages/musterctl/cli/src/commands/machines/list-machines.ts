@@ -1,7 +1,9 @@
 import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { fallbackOnError, forEachLimited, formatBytes } from '@muster/core';
+import { forEachLimited } from '@muster/core/runtime/concurrency';
+import { fallbackOnError } from '@muster/core/runtime/errors';
+import { formatBytes } from '@muster/core/text/quantities';
 import type { AbsentMachineBody, MachineBody, MachineUsageBody } from '@muster/protocol';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { collectRepeatedOption } from '@muster/cli-base/args/option-values';

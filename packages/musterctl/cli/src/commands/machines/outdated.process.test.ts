@@ -1,4 +1,4 @@
-import type { OutdatedReport } from '@muster/core';
+import type { OutdatedReport } from '@muster/core/model/update';
 import { CliCluster, m1, m2, simple } from '../../testing/cli-cluster.ts';
 
 let cli: CliCluster;

@@ -1,4 +1,4 @@
-import type { Rebalance } from '@muster/core';
+import type { Rebalance } from '@muster/core/model/move';
 import { m1, m2, simple, useCliCluster } from '../../testing/cli-cluster.ts';
 import type { Ended } from '../../testing/cli-cluster.ts';
 

@@ -1,5 +1,8 @@
 import type { Command } from 'commander';
-import { messageOf, parseTimeSpan, parseUpdateWindow, updatesCommand } from '@muster/core';
+import { messageOf } from '@muster/core/runtime/errors';
+import { parseTimeSpan } from '@muster/core/text/time-span';
+import { updatesCommand } from '@muster/core/updates/package-rollout';
+import { parseUpdateWindow } from '@muster/core/updates/window';
 import type { PackageAction, PackageSkipRequest, UpdateGroupPatch } from '@muster/protocol';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';

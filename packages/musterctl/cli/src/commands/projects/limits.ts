@@ -1,17 +1,13 @@
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
-import {
-  escapeControls,
-  formatBytes,
-  groupBy,
-  canonicalSize,
-  parseByteAmount,
-  parseMilliCpus,
-  shortList,
-} from '@muster/core';
-import { formatPortSpan, projectNamePrefix } from '@muster/core/confinement';
-import type { PortSpan } from '@muster/core/confinement';
-import { hostInEnvironment } from '@muster/core/routes';
+import { projectNamePrefix } from '@muster/core/confinement/ownership';
+import { formatPortSpan } from '@muster/core/confinement/sandbox';
+import type { PortSpan } from '@muster/core/model/limits';
+import { hostInEnvironment } from '@muster/core/model/route';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { shortList } from '@muster/core/text/first-few';
+import { escapeControls } from '@muster/core/text/printable';
+import { formatBytes, canonicalSize, parseByteAmount, parseMilliCpus } from '@muster/core/text/quantities';
 import type { ProjectLimitsBody, LimitsRequest, LimitsWrittenBody } from '@muster/protocol';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { parseCount } from '@muster/cli-base/args/option-values';

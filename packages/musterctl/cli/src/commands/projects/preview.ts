@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
-import { closestWordWithin } from '@muster/core';
-import { previewPoolName } from '@muster/core/confinement';
-import { hostInEnvironment } from '@muster/core/routes';
+import { hostInEnvironment } from '@muster/core/model/route';
+import { previewPoolName } from '@muster/core/projects/previews';
+import { closestWordWithin } from '@muster/core/text/suggestions';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { parseProjectName } from '@muster/cli-base/args/option-values';
 import type { CommandContext } from '@muster/cli-base/connection/context';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { escapeControls } from '@muster/core';
+import { escapeControls } from '@muster/core/text/printable';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { parseProjectName } from '@muster/cli-base/args/option-values';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import type { RecoverRequest, RestoreRequest } from '@muster/core/recovery';
+import type { RecoverRequest, RestoreRequest } from '@muster/core/interfaces/setup';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { collectRepeatedOption } from '@muster/cli-base/args/option-values';
 import { addTrialOptions, trialProjects } from '@muster/cli-base/args/trial-options';

@@ -1,5 +1,6 @@
 import { createApiClient } from '@muster/client';
-import type { ChangeFailure, HealthCheckState } from '@muster/core';
+import type { HealthCheckState } from '@muster/core/model/check-state';
+import type { ChangeFailure } from '@muster/core/model/rolling-update';
 import { encodeRollingUpdate } from '../../../../../registry/src/records/rolling-update-codec.ts';
 import { idOf, MadeUpCluster } from '../../../../../api/src/testing/made-up-cluster.ts';
 import { useCliCluster } from '../../testing/cli-cluster.ts';

@@ -1,7 +1,9 @@
 import { unitNameOf } from '@muster/project-files';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import { backupRepairRequest, backupUnitsOf, escapeControls } from '@muster/core';
+import { backupRepairRequest } from '@muster/core/data/backup-job';
+import { backupUnitsOf } from '@muster/core/data/backup-names';
+import { escapeControls } from '@muster/core/text/printable';
 import { chooseSnapshot, dataRestoreScript, isOwnSnapshot } from '@muster/data';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';

@@ -1,5 +1,5 @@
 import { ApiError } from '@muster/client';
-import { escapeControls } from '@muster/core';
+import { escapeControls } from '@muster/core/text/printable';
 import { isUnitGlob } from '@muster/project-files';
 import type { Command } from 'commander';
 import { alreadyReportedError, UsageError } from '@muster/cli-base/args/errors';

@@ -2,7 +2,7 @@ import { isUnitGlob, unitNameOf } from '@muster/project-files';
 import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { parseUnitName } from '@muster/core';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import type { PlacementExplainBody } from '@muster/protocol';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { expandBraces } from '@muster/cli-base/args/expand-braces';

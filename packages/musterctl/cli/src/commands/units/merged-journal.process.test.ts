@@ -2,8 +2,8 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { RequestListener } from 'node:http';
-import { InvalidInputError } from '@muster/core';
-import type { UnitInspector } from '@muster/core';
+import type { UnitInspector } from '@muster/core/interfaces/inspector';
+import { InvalidInputError } from '@muster/core/runtime/errors';
 import { createKeyBuilder } from '../../../../../registry/src/records/keys.ts';
 import { clock, m1, m2, simple, useCliCluster } from '../../testing/cli-cluster.ts';
 import { Following } from '../../testing/following.ts';

@@ -2,8 +2,8 @@ import { unitNameOf } from '@muster/project-files';
 import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { escapeControls } from '@muster/core';
-import { describeDownload } from '@muster/core/files';
+import { describeDownload } from '@muster/core/model/unit-state';
+import { escapeControls } from '@muster/core/text/printable';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import {

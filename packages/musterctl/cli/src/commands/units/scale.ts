@@ -1,7 +1,7 @@
 import path from 'node:path';
 import { unitNameOf } from '@muster/project-files';
 import type { Command } from 'commander';
-import { parseUnitName } from '@muster/core';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { parseCount } from '@muster/cli-base/args/option-values';
 import type { CommandContext } from '@muster/cli-base/connection/context';

@@ -3,16 +3,12 @@ import { isUnitGlob, unitNameOf } from '@muster/project-files';
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
-import {
-  escapeControls,
-  formatBytes,
-  groupBy,
-  pluralize,
-  quadletUnitName,
-  usageBetweenSamples,
-  usageSampleCacheMs,
-} from '@muster/core';
-import type { CopyUsage } from '@muster/core';
+import { usageBetweenSamples, usageSampleCacheMs } from '@muster/core/model/usage';
+import type { CopyUsage } from '@muster/core/model/usage';
+import { quadletUnitName } from '@muster/core/quadlet/file-names';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { escapeControls } from '@muster/core/text/printable';
+import { formatBytes, pluralize } from '@muster/core/text/quantities';
 import type { UsageBody, UsageQuery } from '@muster/protocol';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { isUnavailableError } from '@muster/cli-base/connection/api-errors';

@@ -14,17 +14,14 @@ import {
 } from '@muster/project-files';
 import type { DirectoryProblem, DirectoryUnit, EnvironmentOptions } from '@muster/project-files';
 import type { Command } from 'commander';
-import {
-  dockerfileSourceOf,
-  groupBy,
-  pluralize,
-  templateOrName,
-  tryParseUnitFile,
-  serializeUnitFile,
-  splitDataWarnings,
-  TextEncodingError,
-} from '@muster/core';
-import type { CompanionUnit } from '@muster/core';
+import { splitDataWarnings } from '@muster/core/data/split-data';
+import type { CompanionUnit } from '@muster/core/options/companions';
+import { dockerfileSourceOf } from '@muster/core/quadlet/images';
+import { TextEncodingError } from '@muster/core/runtime/errors';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { pluralize } from '@muster/core/text/quantities';
+import { tryParseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
+import { templateOrName } from '@muster/core/unit-file/unit-name';
 import { analyzeUnits } from '@muster/systemd/analyze';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import { parseProjectName } from '@muster/cli-base/args/option-values';
@@ -222,8 +219,8 @@ async function confinementCheck(
   sources: readonly VerifiedSource[],
 ): Promise<Check> {
   if (project === null) throw missingProject();
-  const { confinementWarnings, confineUnit, defaultDenyAddresses, unprivilegedPorts } =
-    await import('@muster/core/confinement');
+  const { confinementWarnings, confineUnit } = await import('@muster/core/confinement/confine-unit');
+  const { defaultDenyAddresses, unprivilegedPorts } = await import('@muster/core/confinement/sandbox');
   const limits = {
     project,
     ports: [unprivilegedPorts],
