@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { createServer as createTlsServer } from 'node:tls';
-import { issueTemporaryRootCertificate } from '@muster/trust';
+import { issueTemporaryRootCertificate } from '@muster/trust/certificates';
 
 const script = join(import.meta.dirname, '../../../units/mail/send.sh');
 const password = String.raw`a "b" \n $c: #d`;

@@ -10,7 +10,7 @@ import { warnOnce } from '@muster/core/runtime/log';
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import { isJsonObject } from '@muster/core/text/json-fields';
-import { StateFile } from '@muster/host';
+import { StateFile } from '@muster/host/state-files/state-file';
 import { emptyAlertState } from './plan-changes.ts';
 import { createAlertSender } from './sender.ts';
 import type { AlertSenderOptions } from './sender.ts';

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
-import { issueTemporaryRootCertificate } from '@muster/trust';
+import { issueTemporaryRootCertificate } from '@muster/trust/certificates';
 import { builtPrograms } from '../../musterctl/cli/src/testing/built-programs.ts';
 import { startEtcd } from '../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../registry/src/testing/etcd.ts';

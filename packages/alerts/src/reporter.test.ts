@@ -1,7 +1,10 @@
 import type { AlertState } from '@muster/core/model/notify';
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import { MemoryIdentityStore, MemoryStore, openRegistryOn } from '@muster/registry';
-import type { Registry, Store } from '@muster/registry';
+import { MemoryIdentityStore } from '@muster/registry/fake-registry';
+import { MemoryStore } from '@muster/registry/memory/memory-store';
+import { openRegistryOn } from '@muster/registry/registry';
+import type { Registry } from '@muster/registry/registry';
+import type { Store } from '@muster/registry/store/store';
 import { silentLog } from '../../registry/src/fake-registry.ts';
 import { runAlertLoop } from './reporter.ts';
 import { formatAlertBody } from './sender.ts';

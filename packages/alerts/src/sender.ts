@@ -1,4 +1,4 @@
-import { httpRequestOnce } from '@muster/client';
+import { httpRequestOnce } from '@muster/client/exchange';
 import type { UnitCommandRequest } from '@muster/control/runs/run-own-command';
 import type { ExecResult } from '@muster/core/interfaces/exec';
 import type { AlertSettingsRegistry } from '@muster/core/interfaces/unit-registry';

@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process';
-import type { ErrorBody, EventBody } from '@muster/protocol';
+import type { ErrorBody } from '@muster/protocol/bodies';
+import type { EventBody } from '@muster/protocol/schemas/event';
 import type { errorResponse } from '@muster/protocol/schemas/error-codes';
 import type { eventResponse } from '@muster/protocol/schemas/event-schemas';
 import type { BodyOf } from '@muster/protocol/schemas/schema';

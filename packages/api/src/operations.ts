@@ -1,6 +1,6 @@
 import type { ControlContext, PrometheusExporter } from '@muster/control/common/context';
 import { recordVersion } from '@muster/core/model/releases';
-import type { VersionBody } from '@muster/protocol';
+import type { VersionBody } from '@muster/protocol/bodies';
 import { accessOperations } from './access/operations.ts';
 import { backupOperations } from './backups/operations.ts';
 import { backupStorageOperations } from './backups/storage-operations.ts';

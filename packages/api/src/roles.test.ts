@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { Agent } from 'node:https';
 import { connect, createSecureContext } from 'node:tls';
-import { createKey } from '@muster/trust';
+import { createKey } from '@muster/trust/keys';
 import type { ClientTls } from '../../client/src/endpoint.ts';
 import { encodeLeader } from '../../registry/src/records/codec.ts';
 import { publicKeyOf } from '../../trust/src/keys.ts';

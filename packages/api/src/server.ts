@@ -9,7 +9,7 @@ import { forgottenServerProblem, lacksMajority, quorumStatusOf } from '@muster/c
 import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import type { Log } from '@muster/core/runtime/log';
 import { linkSignals } from '@muster/core/runtime/signals';
-import { caFingerprintOf } from '@muster/trust';
+import { caFingerprintOf } from '@muster/trust/keys';
 import { DeployerGate } from './access/deployer-scopes.ts';
 import { AccessGate } from './access/gate.ts';
 import { NoMajorityError } from './cluster/operations.ts';

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { createApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
 import { createPeers, getFromPeer } from '@muster/control/common/peers';
 import type { TlsMaterial } from '@muster/control/common/peers';
 import type { Dialer } from '../../client/src/stream-agent.ts';

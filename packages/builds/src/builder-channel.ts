@@ -1,6 +1,6 @@
 import { StringDecoder } from 'node:string_decoder';
 import { setImmediate } from 'node:timers/promises';
-import type { RemoteRun } from '@muster/client';
+import type { RemoteRun } from '@muster/client/remote-run';
 import type { ExecOutput } from '@muster/core/interfaces/exec';
 import { CommandFailedError } from '@muster/core/runtime/command-errors';
 import { escapeControls } from '@muster/core/text/printable';

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { CommandFailedError } from '@muster/core/runtime/command-errors';
 import { formatBytes } from '@muster/core/text/quantities';
-import type { MachineBody } from '@muster/protocol';
+import type { MachineBody } from '@muster/protocol/bodies';
 import { findOlderMachine } from './older-machine.ts';
 import type { BuilderSpec } from './run-builder.ts';
 

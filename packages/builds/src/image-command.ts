@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import type { BuildJob } from '@muster/protocol';
+import type { BuildJob } from '@muster/protocol/bodies';
 import imagesScript from './images.sh' with { type: 'text' };
 
 export type ImageJob = NonNullable<BuildJob['image']>;

@@ -1,4 +1,4 @@
-import type { MachineBody } from '@muster/protocol';
+import type { MachineBody } from '@muster/protocol/bodies';
 
 type System = Pick<MachineBody, 'architecture' | 'release'>;
 

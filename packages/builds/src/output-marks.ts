@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import type { MachineBody } from '@muster/protocol';
+import type { MachineBody } from '@muster/protocol/bodies';
 
 // A bundle has no fields for builds, so a build's output has three hashes in the list `downloads`:
 // the key under which it is looked up, a mark of its machine, and a mark of that machine's OS release.

@@ -9,7 +9,7 @@ import { succeeds } from '@muster/core/runtime/errors';
 import { escapeControls } from '@muster/core/text/printable';
 import { formatBytes } from '@muster/core/text/quantities';
 import { formatTimeSpan } from '@muster/core/text/time-span';
-import type { BuildJob, BuiltOutput } from '@muster/protocol';
+import type { BuildJob, BuiltOutput } from '@muster/protocol/bodies';
 import { BuildInterruptedError } from './build-interrupted.ts';
 import {
   BuildClues,

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { constants } from 'node:os';
-import { ApiError } from '@muster/client';
-import type { RemoteExecResult, RemoteRun } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import type { RemoteExecResult, RemoteRun } from '@muster/client/remote-run';
 import { xFilesSectionName } from '@muster/core/files/bundle-section';
 import type { ExecRequest } from '@muster/core/interfaces/exec';
 import type { ProjectLimits } from '@muster/core/model/limits';
@@ -12,12 +12,7 @@ import { messageOf, MusterError } from '@muster/core/runtime/errors';
 import { escapeControls } from '@muster/core/text/printable';
 import { formatTimeSpan } from '@muster/core/text/time-span';
 import type { UnitOption } from '@muster/core/unit-file/parser';
-import type {
-  BuilderRequest,
-  BuildLimitsBody,
-  MachineBody,
-  WaitProgressLine,
-} from '@muster/protocol';
+import type { BuilderRequest, BuildLimitsBody, MachineBody, WaitProgressLine } from '@muster/protocol/bodies';
 import { BuildInterruptedError } from './build-interrupted.ts';
 import { BuilderChannel } from './builder-channel.ts';
 import builderScript from './builder.sh' with { type: 'text' };

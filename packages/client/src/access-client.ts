@@ -1,4 +1,4 @@
-import type { JoinRequest, CreateTokenRequest } from '@muster/protocol';
+import type { JoinRequest, CreateTokenRequest } from '@muster/protocol/bodies';
 import type { Call } from './calls.ts';
 
 /** The part of `ApiClient` about tokens and certificates. */

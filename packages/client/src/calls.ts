@@ -1,11 +1,5 @@
-import { longPollTimeoutMs } from '@muster/protocol';
-import type {
-  ApiEndpoint,
-  JsonEndpoint,
-  PathParameterOf,
-  RequestOf,
-  ResponseOf,
-} from '@muster/protocol';
+import type { ApiEndpoint, JsonEndpoint, PathParameterOf, RequestOf, ResponseOf } from '@muster/protocol/endpoint-types';
+import { longPollTimeoutMs } from '@muster/protocol/list-changes';
 
 interface CommonOptions {
   /** The parameters of the URL. Those that are undefined are left out. */

@@ -3,7 +3,7 @@ import { build } from 'esbuild';
 
 test('programs that use the client do not load the schemas', async () => {
   const { metafile } = await build({
-    entryPoints: [join(import.meta.dirname, 'index.ts')],
+    entryPoints: [join(import.meta.dirname, 'client.ts')],
     bundle: true,
     write: false,
     metafile: true,

@@ -1,5 +1,5 @@
-import { splitLines } from '@muster/protocol';
-import type { DownloadLine, DownloadRequest } from '@muster/protocol';
+import type { DownloadLine, DownloadRequest } from '@muster/protocol/bodies';
+import { splitLines } from '@muster/protocol/journal';
 import { httpRequestFor } from './calls.ts';
 import { parseJsonResponse, streamResponseBody } from './read-response.ts';
 import type { TransportOptions } from './transport.ts';

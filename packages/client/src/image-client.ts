@@ -1,4 +1,4 @@
-import type { RequestOf } from '@muster/protocol';
+import type { RequestOf } from '@muster/protocol/endpoint-types';
 import type { Call } from './calls.ts';
 
 /** The response comes only after the pulls. */

@@ -1,15 +1,10 @@
 import type { DetailedPeerCertificate } from 'node:tls';
 import { errorCodeOf, InvalidInputError, MusterError } from '@muster/core/runtime/errors';
-import type { JoiningMachine, IssuedCertificates } from '@muster/protocol';
-import {
-  apiPort,
-  createSigningRequest,
-  caFingerprintOf,
-  nodeCrypto,
-  splitJoinToken,
-  serverName,
-  serverUrl,
-} from '@muster/trust';
+import type { JoiningMachine, IssuedCertificates } from '@muster/protocol/bodies';
+import { caFingerprintOf, nodeCrypto } from '@muster/trust/keys';
+import { apiPort, serverName, serverUrl } from '@muster/trust/names';
+import { splitJoinToken } from '@muster/trust/tokens';
+import { createSigningRequest } from '@muster/trust/x509';
 import { createApiClient } from './client.ts';
 import { parseEndpoint, unreachableError, UnreachableError } from './endpoint.ts';
 import type { ClientTls } from './endpoint.ts';

@@ -1,5 +1,6 @@
-import { parseSse } from '@muster/protocol';
-import type { EventBody, EventsError, ServerSentEvent } from '@muster/protocol';
+import type { EventBody, EventsError } from '@muster/protocol/schemas/event';
+import { parseSse } from '@muster/protocol/sse';
+import type { ServerSentEvent } from '@muster/protocol/sse';
 import { ApiError } from './api-error.ts';
 import { UnreachableError } from './endpoint.ts';
 

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import { tryOrNull } from '@muster/core/runtime/errors';
-import type { ErrorBody } from '@muster/protocol';
+import type { ErrorBody } from '@muster/protocol/bodies';
 import { ApiError } from './api-error.ts';
 import { UnreachableError } from './endpoint.ts';
 import { readResponseBody, sendRequest } from './transport.ts';

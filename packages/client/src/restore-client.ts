@@ -1,5 +1,5 @@
 import type { SignedRestoreNotice } from '@muster/core/recovery/notice';
-import type { AcceptRestoreRequest, KeptCopiesReleasedBody } from '@muster/protocol';
+import type { AcceptRestoreRequest, KeptCopiesReleasedBody } from '@muster/protocol/bodies';
 import { longPoll } from './calls.ts';
 import type { Call } from './calls.ts';
 import { UnreachableError } from './endpoint.ts';

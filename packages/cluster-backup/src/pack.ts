@@ -5,7 +5,7 @@ import type { Manifest } from '@muster/core/files/manifest';
 import { buildSelection } from '@muster/core/files/selection';
 import type { FileSelection } from '@muster/core/files/selection';
 import type { GzipLevel } from '@muster/core/interfaces/bundle-store';
-import { inflate } from '@muster/files';
+import { inflate } from '@muster/files/stream/inflate';
 import { Header } from 'tar/core/raw';
 import {
   archiveEntryNames,

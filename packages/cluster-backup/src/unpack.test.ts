@@ -6,8 +6,10 @@ import { generateHybridIdentity, generateIdentity, identityToRecipient } from 'a
 import { Header } from 'tar/core/raw';
 import { chunksOf, collect, digestAt, noise } from '../../files/src/testing/test-store.ts';
 import { bundleOf, useStores } from '../../files/src/testing/test-store.ts';
-import { checkBackup, verifySnapshotStream, createBackupEncryption } from './index.ts';
-import { restoreBundles, unpackBackup } from './index.ts';
+import { createBackupEncryption } from './age.ts';
+import { checkBackup } from './read.ts';
+import { verifySnapshotStream } from './snapshot-check.ts';
+import { restoreBundles, unpackBackup } from './unpack.ts';
 import { fakeSnapshot, writeBackup } from './testing/write-backup.ts';
 
 const stores = useStores();

@@ -9,7 +9,7 @@ import type { FileSelection } from '@muster/core/files/selection';
 import type { BundleContentStream, BundleStore } from '@muster/core/interfaces/bundle-store';
 import { errorCodeOf } from '@muster/core/runtime/errors';
 import { formatBytes } from '@muster/core/text/quantities';
-import { gzipFileStream } from '@muster/files';
+import { gzipFileStream } from '@muster/files/stream/pack';
 import { FileOffsetIndex } from './layout.ts';
 import { readBackup } from './read.ts';
 import type { CheckedBackup, ReadBackupOptions } from './read.ts';

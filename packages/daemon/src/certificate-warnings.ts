@@ -1,12 +1,11 @@
-import { formatListenAddress } from '@muster/api';
+import { formatListenAddress } from '@muster/api/listen/listen-address';
 import type { Log } from '@muster/core/runtime/log';
-import {
-  advertisedApiUrl,
-  checkCertificates,
-  certificateHostOfUrl,
-  readMachineAddress,
-} from '@muster/host';
-import type { CertificateProblems, ComponentContext, Config } from '@muster/host';
+import { checkCertificates } from '@muster/host/config/certificate-problems';
+import type { CertificateProblems } from '@muster/host/config/certificate-problems';
+import type { Config } from '@muster/host/config/config-model';
+import type { ComponentContext } from '@muster/host/config/running-config';
+import { advertisedApiUrl, certificateHostOfUrl } from '@muster/host/machine/advertised-url';
+import { readMachineAddress } from '@muster/host/machine/facts';
 
 const checkEveryMs = 24 * 3_600_000;
 

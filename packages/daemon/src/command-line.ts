@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
 import { manualPage } from '@muster/core/runtime/manual';
 import { closestWord } from '@muster/core/text/suggestions';
-import type { DaemonFlags } from '@muster/host';
+import type { DaemonFlags } from '@muster/host/config/resolve-config';
 
 /** The parsed arguments. For `misuse`, the caller prints the message and exits with status 2. */
 type CommandLine =

@@ -1,30 +1,30 @@
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
-import { Agent, AddressRecordWatcher } from '@muster/agent';
+import { AddressRecordWatcher } from '@muster/agent/act/own-addresses';
+import { Agent } from '@muster/agent/agent';
 import { snapshotOrNull } from '@muster/core/interfaces/cluster-view';
 import type { Log } from '@muster/core/runtime/log';
 import { linkSignals } from '@muster/core/runtime/signals';
-import {
-  openStorageProbe,
-  openUnitDataHost,
-  readSnapshotSummary,
-  BackedUpUnitStartMarkers,
-} from '@muster/data/machine';
-import type { Config } from '@muster/host';
-import { openNumberMapFile, writeFileAtomically } from '@muster/host';
-import type { IsolationController, TunnelController } from '@muster/network';
-import {
-  createCredentialController,
-  createConfinementCheck,
-  MachineEnvUpdater,
-  MountPointCleaner,
-  UnitHealthProber,
-  openBundleMountHost,
-} from '@muster/provision';
-import type { MachineSelfReport } from '@muster/registry';
-import { FileCheckpointStore, openSystemd, Podman } from '@muster/systemd';
-import { OutageLog } from '@muster/telemetry';
-import { createOsUpdates } from '@muster/updates';
+import { openStorageProbe } from '@muster/data/machine/ask-storage';
+import { readSnapshotSummary } from '@muster/data/machine/backup-records';
+import { BackedUpUnitStartMarkers } from '@muster/data/machine/start-markers';
+import { openUnitDataHost } from '@muster/data/machine/unit-data-host';
+import type { Config } from '@muster/host/config/config-model';
+import { writeFileAtomically } from '@muster/host/state-files/atomic-file';
+import { openNumberMapFile } from '@muster/host/state-files/map-files';
+import type { TunnelController } from '@muster/network/encryption/tunnel-controller';
+import type { IsolationController } from '@muster/network/isolation/isolation-controller';
+import { createCredentialController } from '@muster/provision/credentials/create-controller';
+import { MachineEnvUpdater } from '@muster/provision/machine-env-file';
+import { MountPointCleaner } from '@muster/provision/mount-points';
+import { UnitHealthProber } from '@muster/provision/probes/machine-prober';
+import { createConfinementCheck, openBundleMountHost } from '@muster/provision/unit-host';
+import type { MachineSelfReport } from '@muster/registry/presence/presence-record';
+import { FileCheckpointStore } from '@muster/systemd/manager/checkpoint-store';
+import { openSystemd } from '@muster/systemd/manager/manager';
+import { Podman } from '@muster/systemd/podman/podman';
+import { OutageLog } from '@muster/telemetry/outage-log';
+import { createOsUpdates } from '@muster/updates/create-updates';
 import type { ApiComponents } from './create-api.ts';
 import type { OfflineStartComponent } from './create-offline-start.ts';
 import type { DaemonContext } from './daemon-context.ts';

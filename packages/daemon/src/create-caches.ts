@@ -2,15 +2,12 @@ import { statfs } from 'node:fs/promises';
 import type { Digest } from '@muster/core/model/bundle';
 import { reserveOfDisk } from '@muster/core/options/capacity';
 import { projectQuotaUsage, withUsageOfPool } from '@muster/control/limits/quota';
-import {
-  assignedBundles,
-  installedBundles,
-  listStoredBundles,
-  MachineCaches,
-} from '@muster/provision';
-import type { PreviewRoom } from '@muster/provision';
-import { defaultUnitDirectory } from '@muster/systemd';
-import type { Podman } from '@muster/systemd';
+import { MachineCaches } from '@muster/provision/caches/machine-caches';
+import type { PreviewRoom } from '@muster/provision/caches/machine-caches';
+import { assignedBundles, installedBundles } from '@muster/provision/files/bundles-in-use';
+import { listStoredBundles } from '@muster/provision/files/store-files';
+import { defaultUnitDirectory } from '@muster/systemd/files/locations';
+import type { Podman } from '@muster/systemd/podman/podman';
 import { openAssignmentFile } from './create-offline-start.ts';
 import type { DaemonContext } from './daemon-context.ts';
 

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
-import { MachineNoteKeeper } from '@muster/agent';
+import { MachineNoteKeeper } from '@muster/agent/outages/note-keeper';
 import { readMachineNotes } from '@muster/core/recovery/machine-notes';
-import { recordFile } from '@muster/host';
-import type { MachineRecordUpdater } from '@muster/host';
-import { openCredentialFiles } from '@muster/provision';
+import type { MachineRecordUpdater } from '@muster/host/config/running-config';
+import { recordFile } from '@muster/host/state-files/state-file';
+import { openCredentialFiles } from '@muster/provision/credentials/credential-files';
 import type { DaemonContext } from './daemon-context.ts';
 
 /**

@@ -1,11 +1,10 @@
-import {
-  AssignmentCache,
-  KeptUnitFileCollector,
-  OfflineStart,
-  offlineStartBlocker,
-} from '@muster/agent';
-import { AssignmentFile, DuplicateIdMarkerFile, openKeptUnitsFile } from '@muster/host';
-import { checkCertificateExpiry } from '@muster/servers';
+import { AssignmentCache } from '@muster/agent/outages/assignment-cache';
+import { KeptUnitFileCollector } from '@muster/agent/outages/kept-files';
+import { OfflineStart, offlineStartBlocker } from '@muster/agent/outages/offline-start';
+import { AssignmentFile } from '@muster/host/state-files/assignment-file';
+import { DuplicateIdMarkerFile } from '@muster/host/state-files/duplicate-machine-file';
+import { openKeptUnitsFile } from '@muster/host/state-files/map-files';
+import { checkCertificateExpiry } from '@muster/servers/members/own-certificates';
 import type { DaemonContext } from './daemon-context.ts';
 
 /** Starts the units of this machine if etcd is unreachable after a boot. */

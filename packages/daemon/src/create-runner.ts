@@ -1,12 +1,15 @@
 import { join } from 'node:path';
-import { checkConfinedUnit, resolveUnitBundlePaths } from '@muster/agent';
+import { checkConfinedUnit } from '@muster/agent/prepare/confinement';
+import { resolveUnitBundlePaths } from '@muster/agent/prepare/placed-unit';
 import { bundlesNamedIn } from '@muster/core/files/bundle-lines';
 import { builderProjectOf } from '@muster/core/projects/builder-unit';
 import { NotFoundError } from '@muster/core/runtime/errors';
-import type { IsolationController } from '@muster/network';
-import { createConfinementCheck, openBundleMountHost } from '@muster/provision';
-import type { BundleService } from '@muster/provision';
-import { LocalExecRunner, matchesUnitFileHash, Podman } from '@muster/systemd';
+import type { IsolationController } from '@muster/network/isolation/isolation-controller';
+import type { BundleService } from '@muster/provision/files/create-bundle-service';
+import { createConfinementCheck, openBundleMountHost } from '@muster/provision/unit-host';
+import { matchesUnitFileHash } from '@muster/systemd/files/generated-text';
+import { Podman } from '@muster/systemd/podman/podman';
+import { LocalExecRunner } from '@muster/systemd/runs/machine-runner';
 import type { DaemonContext } from './daemon-context.ts';
 
 /** Creates the component that executes the commands of `musterctl run` on this machine. */

@@ -1,4 +1,4 @@
-import { Scheduler } from '@muster/scheduler';
+import { Scheduler } from '@muster/scheduler/leader/scheduler';
 import type { DaemonContext } from './daemon-context.ts';
 import { createLeaderLoops } from './leader-loops.ts';
 import type { LeaderServices } from './leader-loops.ts';

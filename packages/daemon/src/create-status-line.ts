@@ -1,4 +1,4 @@
-import type { OfflineStart } from '@muster/agent';
+import type { OfflineStart } from '@muster/agent/outages/offline-start';
 import { snapshotOrNull } from '@muster/core/interfaces/cluster-view';
 import type { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext, StatusLineSources } from './daemon-context.ts';

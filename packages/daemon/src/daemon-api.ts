@@ -1,14 +1,18 @@
-import { createApiServer, formatListenAddress } from '@muster/api';
-import type { ApiServer, ApiServerOptions, InheritedSocket } from '@muster/api';
-import { fetchServerTime } from '@muster/client';
+import { formatListenAddress } from '@muster/api/listen/listen-address';
+import type { InheritedSocket } from '@muster/api/listen/listener';
+import { createApiServer } from '@muster/api/server';
+import type { ApiServer, ApiServerOptions } from '@muster/api/server';
+import { fetchServerTime } from '@muster/client/server-time';
 import type { ControlContext } from '@muster/control/common/context';
 import { createPeers } from '@muster/control/common/peers';
 import type { Peers, TlsMaterial } from '@muster/control/common/peers';
 import { collectCopyTraffic } from '@muster/control/use/collect-traffic';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { ClockAndLog } from '@muster/core/runtime/log';
-import { advertisedApiUrl, isDiskFullError, readApiTls } from '@muster/host';
-import type { Config } from '@muster/host';
+import type { Config } from '@muster/host/config/config-model';
+import { readApiTls } from '@muster/host/config/tls-files';
+import { advertisedApiUrl } from '@muster/host/machine/advertised-url';
+import { isDiskFullError } from '@muster/host/state-files/disk-full';
 
 interface DaemonApiOptions extends Omit<ApiServerOptions, 'peers'> {
   readonly inherited: readonly InheritedSocket[];

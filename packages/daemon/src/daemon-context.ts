@@ -1,8 +1,13 @@
-import type { InheritedSocket } from '@muster/api';
-import type { ComponentContext, Config, MachineLeaseFile, EtcdIdentityFile } from '@muster/host';
-import type { EtcdAdmin, Registry } from '@muster/registry';
-import type { MachineAcceptance } from '@muster/servers';
-import type { Metrics, RootLog } from '@muster/telemetry';
+import type { InheritedSocket } from '@muster/api/listen/listener';
+import type { Config } from '@muster/host/config/config-model';
+import type { ComponentContext } from '@muster/host/config/running-config';
+import type { MachineLeaseFile } from '@muster/host/state-files/lease-file';
+import type { EtcdIdentityFile } from '@muster/host/state-files/store-identity-file';
+import type { EtcdAdmin } from '@muster/registry/members/etcd-admin';
+import type { Registry } from '@muster/registry/registry';
+import type { MachineAcceptance } from '@muster/servers/notices/machine-acceptance';
+import type { RootLog } from '@muster/telemetry/log';
+import type { Metrics } from '@muster/telemetry/metrics';
 import type { ConfigReloadQueue } from './reload/reload-requests.ts';
 import type { SdNotifier } from './service-manager/sd-notify.ts';
 import type { StopDeadline } from './service-manager/stop-deadline.ts';

@@ -10,8 +10,8 @@ import { podmanVolumePath } from '@muster/core/quadlet/mounts';
 import { isRestorePending } from '@muster/core/recovery/restore';
 import { messageOf } from '@muster/core/runtime/errors';
 import { adviceAboutCopy } from '@muster/core/status/data-copy-problems';
-import { bundleStoreDirectory } from '@muster/provision';
-import type { MachineCaches } from '@muster/provision';
+import type { MachineCaches } from '@muster/provision/caches/machine-caches';
+import { bundleStoreDirectory } from '@muster/provision/files/store-files';
 import { diskUsageOf, locateUnitData, statsOrNull } from './disk-usage.ts';
 
 export type DiskUsage = Awaited<ReturnType<LocalDisk['measure']>>;

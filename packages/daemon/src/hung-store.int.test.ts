@@ -1,8 +1,8 @@
 // needs: etcd
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
-import { startUserManager, noUserManagerReason } from '@muster/systemd/testing';
-import type { UserManager } from '@muster/systemd/testing';
+import { startUserManager, noUserManagerReason } from '@muster/systemd/testing/user-manager';
+import type { UserManager } from '@muster/systemd/testing/user-manager';
 import { startEtcd } from '../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../registry/src/testing/etcd.ts';
 import { TestDaemon } from './testing/test-daemon.ts';

@@ -1,6 +1,9 @@
-import { machineIdMismatchMessage, ConfigError, DuplicateIdMarkerFile } from '@muster/host';
-import type { Config } from '@muster/host';
-import { MachineAcceptance, checkCertificateExpiry } from '@muster/servers';
+import { ConfigError } from '@muster/host/config/config';
+import type { Config } from '@muster/host/config/config-model';
+import { machineIdMismatchMessage } from '@muster/host/config/membership';
+import { DuplicateIdMarkerFile } from '@muster/host/state-files/duplicate-machine-file';
+import { checkCertificateExpiry } from '@muster/servers/members/own-certificates';
+import { MachineAcceptance } from '@muster/servers/notices/machine-acceptance';
 import type { DaemonOptions } from './daemon-context.ts';
 
 const duplicateReason =

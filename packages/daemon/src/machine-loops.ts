@@ -1,11 +1,12 @@
 import { setMaxListeners } from 'node:events';
-import type { Agent } from '@muster/agent';
+import type { Agent } from '@muster/agent/agent';
 import { linkSignals, untilAborted } from '@muster/core/runtime/signals';
-import { measureDiskImage } from '@muster/data/machine';
-import type { MachineRecordUpdater } from '@muster/host';
-import type { IsolationController, TunnelController } from '@muster/network';
-import { createHostsFileController } from '@muster/provision';
-import { wasCutOffByUpdate } from '@muster/updates';
+import { measureDiskImage } from '@muster/data/machine/disk-images';
+import type { MachineRecordUpdater } from '@muster/host/config/running-config';
+import type { TunnelController } from '@muster/network/encryption/tunnel-controller';
+import type { IsolationController } from '@muster/network/isolation/isolation-controller';
+import { createHostsFileController } from '@muster/provision/names/hosts-controller';
+import { wasCutOffByUpdate } from '@muster/updates/create-updates';
 import { checkCertificatesDaily } from './certificate-warnings.ts';
 import { createAgent } from './create-agent.ts';
 import type { ApiComponents } from './create-api.ts';

@@ -2,23 +2,22 @@ import { mkdir, readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { messageOf, MusterError } from '@muster/core/runtime/errors';
 import { version } from '@muster/core/runtime/version';
-import {
-  acquireInstanceLock,
-  ConfigError,
-  createClock,
-  MachineLeaseFile,
-  loadConfig,
-  prepareDirectories,
-  readBootId,
-  EtcdIdentityFile,
-} from '@muster/host';
-import type { Config, DaemonFlags, InstanceLock } from '@muster/host';
-import { openTunnelHost } from '@muster/network';
-import { removeNamesFromHostsFiles } from '@muster/provision';
-import { runSetupProcess } from '@muster/membership';
-import { defaultUnitDirectory } from '@muster/systemd';
-import { createLog } from '@muster/telemetry';
-import type { RootLog } from '@muster/telemetry';
+import { ConfigError, loadConfig } from '@muster/host/config/config';
+import type { Config } from '@muster/host/config/config-model';
+import type { DaemonFlags } from '@muster/host/config/resolve-config';
+import { readBootId } from '@muster/host/machine/boot-id';
+import { createClock } from '@muster/host/runtime/clock';
+import { prepareDirectories } from '@muster/host/state-files/directories';
+import { acquireInstanceLock } from '@muster/host/state-files/instance-lock';
+import type { InstanceLock } from '@muster/host/state-files/instance-lock';
+import { MachineLeaseFile } from '@muster/host/state-files/lease-file';
+import { EtcdIdentityFile } from '@muster/host/state-files/store-identity-file';
+import { openTunnelHost } from '@muster/network/encryption/tunnel-host';
+import { removeNamesFromHostsFiles } from '@muster/provision/names/write-names';
+import { runSetupProcess } from '@muster/membership/run-setup';
+import { defaultUnitDirectory } from '@muster/systemd/files/locations';
+import { createLog } from '@muster/telemetry/log';
+import type { RootLog } from '@muster/telemetry/log';
 import { checkConfiguredCertificates } from './certificate-warnings.ts';
 import { parseCommandLine, usageText } from './command-line.ts';
 import { openCheckpointStore } from './create-agent.ts';

@@ -1,9 +1,10 @@
 import { StoreUntrustedError } from '@muster/core/runtime/errors';
-import { readEtcdTls } from '@muster/host';
-import { openEtcdAdmin, openRegistryOn } from '@muster/registry';
-import { LastStoreContactFile } from '@muster/servers';
-import type { DevEtcd } from '@muster/servers';
-import { OutageLog } from '@muster/telemetry';
+import { readEtcdTls } from '@muster/host/config/tls-files';
+import { openEtcdAdmin } from '@muster/registry/members/etcd-admin';
+import { openRegistryOn } from '@muster/registry/registry';
+import type { DevEtcd } from '@muster/servers/dev-etcd/dev-etcd';
+import { LastStoreContactFile } from '@muster/servers/notices/poll-for-restore';
+import { OutageLog } from '@muster/telemetry/outage-log';
 import { openCheckpointStore } from './create-agent.ts';
 import type { DaemonContext } from './daemon-context.ts';
 

@@ -2,10 +2,10 @@
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
-import { createApiClient } from '@muster/client';
-import type { ApiClient } from '@muster/client';
-import { noUserManagerReason, startUserManager } from '@muster/systemd/testing';
-import type { UserManager } from '@muster/systemd/testing';
+import { createApiClient } from '@muster/client/client';
+import type { ApiClient } from '@muster/client/client';
+import { noUserManagerReason, startUserManager } from '@muster/systemd/testing/user-manager';
+import type { UserManager } from '@muster/systemd/testing/user-manager';
 import { startEtcd } from '../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../registry/src/testing/etcd.ts';
 import { until } from '../../registry/src/testing/fixture.ts';

@@ -1,21 +1,25 @@
-import { createAlerts } from '@muster/alerts';
+import { createAlerts } from '@muster/alerts/create-alerts';
 import { removeOldBundles } from '@muster/control/projects/expire-revisions';
 import { runUnitCommand } from '@muster/control/runs/run-own-command';
 import type { ExecResult } from '@muster/core/interfaces/exec';
-import { readCapacity, detectMachineInfo, readMachineFeatures } from '@muster/host';
-import type { DetectedMachineInfo } from '@muster/host';
-import { createProxyController } from '@muster/ingress';
-import {
-  createFirewallController,
-  createIsolationController,
-  createTunnelController,
-  readOwnAddresses,
-} from '@muster/network';
-import { createBundleService, credentialFetcher } from '@muster/provision';
-import { createExplainer } from '@muster/scheduler';
-import { createMembershipComponent, createServerHealth, startDevEtcd } from '@muster/servers';
-import { UsageMeter } from '@muster/systemd';
-import { createMetrics, createProjectLookup, UsageSampler } from '@muster/telemetry';
+import { readCapacity } from '@muster/host/machine/capacity';
+import { detectMachineInfo, readMachineFeatures } from '@muster/host/machine/facts';
+import type { DetectedMachineInfo } from '@muster/host/machine/facts';
+import { createProxyController } from '@muster/ingress/create-ingress';
+import { createTunnelController } from '@muster/network/encryption/tunnel-controller';
+import { createFirewallController } from '@muster/network/firewall/firewall-controller';
+import { readOwnAddresses } from '@muster/network/firewall/firewall-host';
+import { createIsolationController } from '@muster/network/isolation/isolation-controller';
+import { credentialFetcher } from '@muster/provision/credentials/create-controller';
+import { createBundleService } from '@muster/provision/files/create-bundle-service';
+import { createExplainer } from '@muster/scheduler/explain/explainer';
+import { createMembershipComponent } from '@muster/servers/create-member';
+import { createServerHealth } from '@muster/servers/create-server-health';
+import { startDevEtcd } from '@muster/servers/dev-etcd/dev-etcd';
+import { UsageMeter } from '@muster/systemd/manager/use-meter';
+import { createMetrics } from '@muster/telemetry/metrics';
+import { createProjectLookup } from '@muster/telemetry/unit-projects';
+import { UsageSampler } from '@muster/telemetry/usage-sampler';
 import { assertJoinedMachineId, createMachineAcceptance } from './machine-acceptance.ts';
 import { checkConfiguredCertificates, logCertificateProblems } from './certificate-warnings.ts';
 import { createPodman } from './create-agent.ts';

@@ -1,7 +1,8 @@
-import type { OfflineStart } from '@muster/agent';
+import type { OfflineStart } from '@muster/agent/outages/offline-start';
 import { untilAborted } from '@muster/core/runtime/signals';
-import { readMachineAddress, readCapacity } from '@muster/host';
-import type { Scheduler } from '@muster/scheduler';
+import { readCapacity } from '@muster/host/machine/capacity';
+import { readMachineAddress } from '@muster/host/machine/facts';
+import type { Scheduler } from '@muster/scheduler/leader/scheduler';
 import { warnOfCertificates } from './certificate-warnings.ts';
 import type { AgentComponent } from './create-agent.ts';
 import type { DaemonApi } from './daemon-api.ts';

@@ -1,23 +1,20 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Agent, MachineNoteKeeper } from '@muster/agent';
-import { fetchServerTime } from '@muster/client';
+import type { Agent } from '@muster/agent/agent';
+import type { MachineNoteKeeper } from '@muster/agent/outages/note-keeper';
+import { fetchServerTime } from '@muster/client/server-time';
 import { untilAborted } from '@muster/core/runtime/signals';
-import {
-  lostAddressMessage,
-  podmanVersionReaders,
-  readApiTls,
-  readHaproxyVersion,
-} from '@muster/host';
-import type { MachineRecordUpdater } from '@muster/host';
-import {
-  BackupSupervisor,
-  DataCopyReporter,
-  listDiskImages,
-  BackedUpUnitStartMarkers,
-} from '@muster/data/machine';
-import { watchUfw } from '@muster/network';
-import type { MachineSelfReport } from '@muster/registry';
-import { fallbackAddress, watchForAddressLoss } from '@muster/membership';
+import { lostAddressMessage } from '@muster/host/config/own-address';
+import type { MachineRecordUpdater } from '@muster/host/config/running-config';
+import { readApiTls } from '@muster/host/config/tls-files';
+import { podmanVersionReaders } from '@muster/host/machine/facts';
+import { readHaproxyVersion } from '@muster/host/machine/haproxy';
+import { BackupSupervisor } from '@muster/data/machine/backup-supervisor';
+import { DataCopyReporter } from '@muster/data/machine/copy-reporter';
+import { listDiskImages } from '@muster/data/machine/disk-images';
+import { BackedUpUnitStartMarkers } from '@muster/data/machine/start-markers';
+import { watchUfw } from '@muster/network/firewall/ufw-watch';
+import type { MachineSelfReport } from '@muster/registry/presence/presence-record';
+import { fallbackAddress, watchForAddressLoss } from '@muster/membership/address/watch-address';
 import { watchClockSkew } from './presence/clock-watch.ts';
 import { watchDataDisks } from './presence/data-disk-watch.ts';
 import { hasLessFreeSpace, watchDiskWritable } from './presence/disk-watch.ts';

@@ -1,6 +1,6 @@
-import type { FetchCredentialValue } from '@muster/agent';
-import type { ComponentContext } from '@muster/host';
-import type { Registry } from '@muster/registry';
+import type { FetchCredentialValue } from '@muster/agent/credentials/local-credentials';
+import type { ComponentContext } from '@muster/host/config/running-config';
+import type { Registry } from '@muster/registry/registry';
 import { CertificateController } from './certificates/certificate-controller.ts';
 import { createCertificateIssuers } from './certificates/create-issuers.ts';
 import { LocalHaproxy } from './proxy/local-haproxy.ts';

@@ -4,8 +4,8 @@ import { snapshotOrNull } from '@muster/core/interfaces/cluster-view';
 import type { Machine, OperatorMetadata } from '@muster/core/model/machine';
 import { Mutex } from '@muster/core/runtime/concurrency';
 import type { Log } from '@muster/core/runtime/log';
-import { readFileIfPresent, writeFileAtomically } from '@muster/host';
-import type { MachineSelfReport } from '@muster/registry';
+import { readFileIfPresent, writeFileAtomically } from '@muster/host/state-files/atomic-file';
+import type { MachineSelfReport } from '@muster/registry/presence/presence-record';
 
 /**
  * Returns the content of `machine.env`, which units load with `EnvironmentFile=`. It defines

@@ -6,8 +6,8 @@ import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
 import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
-import { recordFile } from '@muster/host';
-import type { StateFile } from '@muster/host';
+import { recordFile } from '@muster/host/state-files/state-file';
+import type { StateFile } from '@muster/host/state-files/state-file';
 
 interface MountPointOptions extends ClockAndLog {
   readonly stateDirectory: string;

@@ -1,18 +1,14 @@
-import type { ConfinedHostClashCheck } from '@muster/agent';
+import type { ConfinedHostClashCheck } from '@muster/agent/prepare/confinement';
 import { unitOwnedDirectories } from '@muster/core/confinement/sandbox';
 import type { BundleMountHost } from '@muster/core/interfaces/bundle-store';
 import { builderProjectOf } from '@muster/core/projects/builder-unit';
 import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 import { parseUnitFile } from '@muster/core/unit-file/parser';
-import { readMissingSandboxFeatures } from '@muster/host';
-import type { ComponentContext } from '@muster/host';
-import type { IsolationController } from '@muster/network';
-import {
-  findHostDirectoryConflict,
-  findLeftoverDirectory,
-  createBundleMountHost,
-  findUnitWithProjectPrefix,
-} from '@muster/systemd';
+import type { ComponentContext } from '@muster/host/config/running-config';
+import { readMissingSandboxFeatures } from '@muster/host/machine/sandbox-features';
+import type { IsolationController } from '@muster/network/isolation/isolation-controller';
+import { findHostDirectoryConflict, findLeftoverDirectory, findUnitWithProjectPrefix } from '@muster/systemd/files/host-clashes';
+import { createBundleMountHost } from '@muster/systemd/host/local-unit-host';
 import { openCredentialFiles } from './credentials/credential-files.ts';
 import { bundleRootHostsPath } from './names/write-names.ts';
 

@@ -5,9 +5,12 @@ import type { BundleProvider, ServedBundles } from '@muster/core/interfaces/bund
 import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
 import type { Log } from '@muster/core/runtime/log';
 import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
-import { serviceUrl, StateFile } from '@muster/host';
-import type { ComponentContext, Config } from '@muster/host';
-import type { EtcdAdmin, Registry } from '@muster/registry';
+import type { Config } from '@muster/host/config/config-model';
+import { serviceUrl } from '@muster/host/config/membership';
+import type { ComponentContext } from '@muster/host/config/running-config';
+import { StateFile } from '@muster/host/state-files/state-file';
+import type { EtcdAdmin } from '@muster/registry/members/etcd-admin';
+import type { Registry } from '@muster/registry/registry';
 import { AutomaticBackups } from './backups/automatic-backups.ts';
 import { createBackupStreamer, createBackupUploader } from './backups/backup-maker.ts';
 import type { BackupBundleSource, BackupDependencies } from './backups/backup-maker.ts';

@@ -1,9 +1,13 @@
 import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
-import { isOwnAddress, readApiTls, serviceUrl, systemctl, tlsPaths } from '@muster/host';
-import type { ComponentContext } from '@muster/host';
-import { hostOfEndpoint } from '@muster/registry';
-import type { EtcdAdmin, Registry } from '@muster/registry';
-import type { Metrics } from '@muster/telemetry';
+import { serviceUrl, tlsPaths } from '@muster/host/config/membership';
+import { isOwnAddress } from '@muster/host/config/own-address';
+import type { ComponentContext } from '@muster/host/config/running-config';
+import { readApiTls } from '@muster/host/config/tls-files';
+import { systemctl } from '@muster/host/runtime/run-program';
+import { hostOfEndpoint } from '@muster/registry/etcd/member-probe';
+import type { EtcdAdmin } from '@muster/registry/members/etcd-admin';
+import type { Registry } from '@muster/registry/registry';
+import type { Metrics } from '@muster/telemetry/metrics';
 import { LocalServerHealth, measureHealth } from './health/local-server-health.ts';
 import { fetchEtcdVersion } from './health/peer-version.ts';
 import { HealthReporter } from './health/report-health.ts';

@@ -2,7 +2,7 @@ import { pino, stdSerializers, stdTimeFunctions } from 'pino';
 import type { DestinationStream } from 'pino';
 import { MusterError } from '@muster/core/runtime/errors';
 import type { Log } from '@muster/core/runtime/log';
-import type { Config } from '@muster/host';
+import type { Config } from '@muster/host/config/config-model';
 
 /** pino's number for the level `debug`. */
 const debugLevel = 20;

@@ -1,7 +1,7 @@
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import { withoutSurgePrefix } from '@muster/core/unit-file/surge-name';
-import { readCpuAndMemory } from '@muster/systemd';
-import type { ManagerKind } from '@muster/systemd';
+import type { ManagerKind } from '@muster/systemd/files/locations';
+import { readCpuAndMemory } from '@muster/systemd/manager/use-meter';
 import { readDiskUsage, readMachineCounters } from './machine-usage.ts';
 import type { ProjectLookup } from './unit-projects.ts';
 import { UsageStore } from './usage-store.ts';

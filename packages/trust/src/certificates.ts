@@ -2,7 +2,7 @@ import type { AccessRegistry } from '@muster/core/interfaces/access';
 import { isMachineRole } from '@muster/core/model/access';
 import type { Authorities, CaKeyPair, Identity } from '@muster/core/model/access';
 import type { Origin } from '@muster/core/model/unit';
-import type { JoiningMachine, IssuedCertificates } from '@muster/protocol';
+import type { JoiningMachine, IssuedCertificates } from '@muster/protocol/bodies';
 import { createKey, publicKeyOf, sha256 } from './keys.ts';
 import {
   sharedMachineTlsName,

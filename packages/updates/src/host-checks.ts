@@ -1,7 +1,7 @@
 import type { MachineOsStatus } from '@muster/core/model/update';
 import type { ClockAndLog } from '@muster/core/runtime/log';
-import type { Environment } from '@muster/host';
-import { runProgram } from '@muster/systemd';
+import type { Environment } from '@muster/host/config/config-sources';
+import { runProgram } from '@muster/systemd/programs/run-program';
 import script from './host-checks.sh' with { type: 'text' };
 
 export type HostFindings = Pick<MachineOsStatus, 'otherRebooters' | 'oldDatabases'>;

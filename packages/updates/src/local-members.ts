@@ -2,7 +2,7 @@ import { lookup } from 'node:dns/promises';
 import { hostname, networkInterfaces } from 'node:os';
 import type { Machine } from '@muster/core/model/machine';
 import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
-import type { MemberLocation } from '@muster/registry';
+import type { MemberLocation } from '@muster/registry/store/store';
 
 /**
  * Returns the ids of the members of etcd that run on this machine, sorted.

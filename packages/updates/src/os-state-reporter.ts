@@ -7,8 +7,9 @@ import type { MachineOsStatus, OutdatedReport } from '@muster/core/model/update'
 import { Listeners } from '@muster/core/runtime/listeners';
 import type { Log } from '@muster/core/runtime/log';
 import { isJsonObject } from '@muster/core/text/json-fields';
-import { readFileIfPresent, StateFile } from '@muster/host';
-import type { OsStatusPublisher } from '@muster/registry';
+import { readFileIfPresent } from '@muster/host/state-files/atomic-file';
+import { StateFile } from '@muster/host/state-files/state-file';
+import type { OsStatusPublisher } from '@muster/registry/presence/presence-record';
 import type { HostFindings } from './host-checks.ts';
 import type { RebootNeedReport } from './reboot-need.ts';
 

@@ -3,8 +3,8 @@ import type { Systemd } from '@muster/core/interfaces/systemd';
 import type { OutdatedReport } from '@muster/core/model/update';
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
-import { findReplacedFile, systemUnitCgroups } from '@muster/systemd';
-import type { ReplacedFile } from '@muster/systemd';
+import { findReplacedFile, systemUnitCgroups } from '@muster/systemd/host/replaced-files';
+import type { ReplacedFile } from '@muster/systemd/host/replaced-files';
 import type { OsStateReporter } from './os-state-reporter.ts';
 import { toShortLine } from './short-line.ts';
 

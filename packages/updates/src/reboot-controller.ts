@@ -3,7 +3,7 @@ import type { Systemd } from '@muster/core/interfaces/systemd';
 import type { Maintenance } from '@muster/core/model/maintenance';
 import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
-import type { OsRebootServices } from '@muster/systemd';
+import type { OsRebootServices } from '@muster/systemd/host/host-system';
 import { Rebooter, rebootPermissionOf } from './rebooter.ts';
 import { watchRebootNeed } from './reboot-need.ts';
 import type { RebootNeedReport, RebootNeedSources } from './reboot-need.ts';

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { unknownNextOsVersion } from '@muster/core/model/update';
 import type { MachineOsStatus } from '@muster/core/model/update';
 import type { Clock } from '@muster/core/runtime/clock';
-import type { OsRebootServices } from '@muster/systemd';
+import type { OsRebootServices } from '@muster/systemd/host/host-system';
 import { toShortLine } from './short-line.ts';
 import type { ShellCommandResult } from './shell-command.ts';
 

@@ -1,10 +1,10 @@
-import type { Agent } from '@muster/agent';
+import type { Agent } from '@muster/agent/agent';
 import type { AgentRegistry, AgentSnapshot } from '@muster/core/interfaces/agent-registry';
 import type { Maintenance, RebootTask } from '@muster/core/model/maintenance';
 import type { Revision } from '@muster/core/model/unit';
 import { SystemdRefusedError } from '@muster/core/runtime/errors';
 import type { ClockAndLog } from '@muster/core/runtime/log';
-import type { OsRebootServices, LogindInhibitor } from '@muster/systemd';
+import type { OsRebootServices, LogindInhibitor } from '@muster/systemd/host/host-system';
 import { toShortLine } from './short-line.ts';
 import type { ShellCommandResult } from './shell-command.ts';
 import type { OsStateReporter } from './os-state-reporter.ts';

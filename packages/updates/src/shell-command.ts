@@ -1,8 +1,8 @@
 import { Socket } from 'node:net';
 import { succeeds } from '@muster/core/runtime/errors';
 import { formatTimeSpan } from '@muster/core/text/time-span';
-import type { Environment } from '@muster/host';
-import { startProgram } from '@muster/systemd';
+import type { Environment } from '@muster/host/config/config-sources';
+import { startProgram } from '@muster/systemd/programs/run-program';
 import { toShortLine } from './short-line.ts';
 
 export interface ShellCommandResult {

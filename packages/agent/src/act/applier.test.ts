@@ -1,6 +1,7 @@
 import type { UnitCheckpoint } from '@muster/core/interfaces/local-state';
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import { FakeSystemd, MemoryCheckpointStore } from '@muster/systemd';
+import { FakeSystemd } from '@muster/systemd/fake/fake';
+import { MemoryCheckpointStore } from '@muster/systemd/fake/memory-checkpoint-store';
 import type { UnitTask } from '../decide/unit-task.ts';
 import { Applier } from './applier.ts';
 import { CheckpointCache } from './checkpoints.ts';

@@ -1,6 +1,6 @@
 import type { JobEnd } from '@muster/core/interfaces/systemd';
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import { FakeSystemd } from '@muster/systemd';
+import { FakeSystemd } from '@muster/systemd/fake/fake';
 import { Applier } from './applier.ts';
 import { JobTracker } from './job-tracker.ts';
 import { indexUnitsByName } from './pass-inputs.ts';

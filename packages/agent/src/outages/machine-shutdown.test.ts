@@ -1,5 +1,5 @@
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import { FakeSystemd } from '@muster/systemd';
+import { FakeSystemd } from '@muster/systemd/fake/fake';
 import { waitForUnitsAtShutdown } from './machine-shutdown.ts';
 
 const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };

@@ -7,7 +7,7 @@ import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
 import type { Revision } from '@muster/core/model/unit';
 import { ConflictError, InvalidInputError } from '@muster/core/runtime/errors';
-import type { BackupStorageBody } from '@muster/protocol';
+import type { BackupStorageBody } from '@muster/protocol/bodies';
 import { backupStorageRequest } from '@muster/protocol/schemas/backup-schemas';
 import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';

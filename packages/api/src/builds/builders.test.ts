@@ -1,11 +1,11 @@
-import { createApiClient } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
+import type { ApiClient } from '@muster/client/client';
 import { destroyAbandonedBuilders } from '@muster/control/builds/abandoned-builders';
 import { makeManifest } from '@muster/core/files/manifest';
 import { buildSelection } from '@muster/core/files/selection';
 import { builderUnitText } from '@muster/core/projects/builder-unit';
-import { gzipFileStream } from '@muster/files';
-import type { BuilderRequest } from '@muster/protocol';
+import { gzipFileStream } from '@muster/files/stream/pack';
+import type { BuilderRequest } from '@muster/protocol/bodies';
 import { silentLog } from '../../../registry/src/fake-registry.ts';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
 import { firstId, TrustedCluster } from '../testing/trusted-cluster.ts';

@@ -2,7 +2,7 @@ import { downloadPackage } from '@muster/control/builds/download-package';
 import { perServer } from '@muster/control/common/context';
 import type { ControlContext } from '@muster/control/common/context';
 import { MusterError } from '@muster/core/runtime/errors';
-import type { DownloadLine } from '@muster/protocol';
+import type { DownloadLine } from '@muster/protocol/bodies';
 import { downloadRequest } from '@muster/protocol/schemas/download-schemas';
 import { endStreamOnClientClose, jsonLines } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';

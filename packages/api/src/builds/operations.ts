@@ -2,7 +2,7 @@ import { drivenBuildsOf } from '@muster/control/builds/driven-builds';
 import { loadBuilder, readBuildLimits } from '@muster/control/builds/load-builder';
 import { cancelBuilds, followBuild } from '@muster/control/builds/reach-driver';
 import type { ControlContext } from '@muster/control/common/context';
-import type { BuildCaller, BuildLine } from '@muster/protocol';
+import type { BuildCaller, BuildLine } from '@muster/protocol/bodies';
 import * as schemas from '@muster/protocol/schemas/build-schemas';
 import { addAuditFields } from '../http/audit.ts';
 import { jsonLines, sendStream } from '../http/exchange.ts';

@@ -1,7 +1,7 @@
-import { createApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
 import { finishUpgradeWhenComplete } from '@muster/control/cluster/finish-upgrade';
 import { previousRelease, recordVersion } from '@muster/core/model/releases';
-import { createKey } from '@muster/trust';
+import { createKey } from '@muster/trust/keys';
 import { joinCluster } from '../../../client/src/join-cluster.ts';
 import { openFakeRegistry, silentLog } from '../../../registry/src/fake-registry.ts';
 import { encodeAssignment, encodeClusterIdRecord } from '../../../registry/src/records/codec.ts';

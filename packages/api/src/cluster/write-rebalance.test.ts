@@ -1,5 +1,5 @@
-import { createApiClient } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
+import type { ApiClient } from '@muster/client/client';
 import type { Rebalance } from '@muster/core/model/move';
 import { ApiFixture, here } from '../testing/fixture.ts';
 

@@ -1,4 +1,4 @@
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { maxCredentialBytes } from '@muster/core/model/credential';
 import { recordVersion } from '@muster/core/model/releases';
 import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';

@@ -1,10 +1,10 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync } from 'node:crypto';
-import { createApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
 import { mayFetchCredential } from '@muster/control/credentials/credential-uses';
 import { normalizeProxyCredential } from '@muster/control/credentials/proxy-values';
 import type { CaKeyPair } from '@muster/core/model/access';
 import { recordVersion } from '@muster/core/model/releases';
-import { createKey } from '@muster/trust';
+import { createKey } from '@muster/trust/keys';
 import { createAuthority, signCertificate } from '../../../trust/src/x509.ts';
 import type { CertificateContent } from '../../../trust/src/x509.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';

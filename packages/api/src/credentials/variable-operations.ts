@@ -4,7 +4,7 @@ import { changeVariables, listVariables } from '@muster/control/credentials/proj
 import { maxCredentialBytes } from '@muster/core/model/credential';
 import { variableProblem } from '@muster/core/projects/project-variables';
 import { InvalidInputError } from '@muster/core/runtime/errors';
-import type { VariablesPatch } from '@muster/protocol';
+import type { VariablesPatch } from '@muster/protocol/bodies';
 import * as schemas from '@muster/protocol/schemas/variable-schemas';
 import type { HttpExchange } from '../http/exchange.ts';
 import { writeContextOf } from '../http/write-context.ts';

@@ -17,7 +17,7 @@ import { effectiveDataOperation, canUndoDataRestore } from '@muster/core/model/d
 import type { DataOperation } from '@muster/core/model/data-operation';
 import { currentBackupFaults, stoppedForBackup } from '@muster/core/status/data-backup-problems';
 import { mergeTimerHistory } from '@muster/core/unit-facts/timer-history';
-import type { DataBackupsBody, DataCopiesBody, DataOperationBody } from '@muster/protocol';
+import type { DataBackupsBody, DataCopiesBody, DataOperationBody } from '@muster/protocol/bodies';
 import {
   dataCopyQuery,
   dataOperationCancelQuery,

@@ -1,7 +1,7 @@
 import type { RecordChange } from '@muster/core/interfaces/history';
 import type { Brake } from '@muster/core/model/cluster';
 import type { MachineLoss } from '@muster/core/model/machine';
-import type { EventBody } from '@muster/protocol';
+import type { EventBody } from '@muster/protocol/schemas/event';
 import { deriveEvents } from './derive-events.ts';
 
 const m1 = `1234abcd${'1'.repeat(24)}`;

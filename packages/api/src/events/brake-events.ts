@@ -1,5 +1,5 @@
-import { recordTransition, shortMachineId } from '@muster/protocol';
-import type { EventContent } from '@muster/protocol';
+import type { EventContent } from '@muster/protocol/schemas/event';
+import { recordTransition, shortMachineId } from '@muster/protocol/schemas/transition';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /**

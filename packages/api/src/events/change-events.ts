@@ -1,8 +1,8 @@
 import type { ChangeFailure } from '@muster/core/model/rolling-update';
 import { describeErrorCheck } from '@muster/core/routes/error-limit';
 import { describeChangeFailure, describeRollback } from '@muster/core/status/rolling-update-problems';
-import { shortMachineId } from '@muster/protocol';
-import type { EventContent } from '@muster/protocol';
+import type { EventContent } from '@muster/protocol/schemas/event';
+import { shortMachineId } from '@muster/protocol/schemas/transition';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns an event if a failure was added or cleared, copies were rolled back, or a check ended. */

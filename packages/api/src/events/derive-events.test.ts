@@ -5,7 +5,7 @@ import type { Leader } from '@muster/core/model/cluster';
 import type { Machine, OperatorMetadata } from '@muster/core/model/machine';
 import type { Unit } from '@muster/core/model/unit';
 import type { UnitState } from '@muster/core/model/unit-state';
-import type { EventBody } from '@muster/protocol';
+import type { EventBody } from '@muster/protocol/schemas/event';
 import { deriveEvents } from './derive-events.ts';
 
 const m1 = `1234abcd${'1'.repeat(24)}`;

@@ -1,5 +1,5 @@
 import type { ChangeBatch, RecordChange } from '@muster/core/interfaces/history';
-import type { EventBody, EventContent } from '@muster/protocol';
+import type { EventBody, EventContent } from '@muster/protocol/schemas/event';
 import { brakeEvent, machineLossEvent } from './brake-events.ts';
 import { rollingUpdateEvent } from './change-events.ts';
 import { credentialEvent, stickyPinEvent } from './discovery-events.ts';

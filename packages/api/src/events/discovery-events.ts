@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import { recordTransition, shortMachineId } from '@muster/protocol';
-import type { EventContent } from '@muster/protocol';
+import type { EventContent } from '@muster/protocol/schemas/event';
+import { recordTransition, shortMachineId } from '@muster/protocol/schemas/transition';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns null if the value is unchanged, for example when its trial period ends. */

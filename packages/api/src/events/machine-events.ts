@@ -1,9 +1,9 @@
 import type { Machine } from '@muster/core/model/machine';
 import { allocatableOf } from '@muster/core/options/capacity';
 import { formatBytes } from '@muster/core/text/quantities';
-import { recordTransition, shortMachineId } from '@muster/protocol';
-import type { EventContent, MachineEventFields } from '@muster/protocol';
-import { describeRole } from '@muster/trust';
+import type { EventContent, MachineEventFields } from '@muster/protocol/schemas/event';
+import { recordTransition, shortMachineId } from '@muster/protocol/schemas/transition';
+import { describeRole } from '@muster/trust/tokens';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns null when the machine has only registered again, without a change that events report. */

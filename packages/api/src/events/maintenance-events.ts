@@ -1,5 +1,5 @@
-import { pickDefined, recordTransition, shortMachineId } from '@muster/protocol';
-import type { EventContent, MaintenanceEventType } from '@muster/protocol';
+import type { EventContent, MaintenanceEventType } from '@muster/protocol/schemas/event';
+import { pickDefined, recordTransition, shortMachineId } from '@muster/protocol/schemas/transition';
 import type { RecordChangeOf } from './event-parts.ts';
 
 type Change = RecordChangeOf<'maintenance'>;

@@ -7,8 +7,9 @@ import type { ChangeBatch, HistoryQuery } from '@muster/core/interfaces/history'
 import type { Clock } from '@muster/core/runtime/clock';
 import { InvalidInputError, MusterError } from '@muster/core/runtime/errors';
 import { compileGlob } from '@muster/core/text/glob';
-import { eventTypes, formatSse, sseKeepAlive, sseRetry } from '@muster/protocol';
-import type { EventBody, EventsEnd, EventsError, EventType } from '@muster/protocol';
+import { eventTypes } from '@muster/protocol/schemas/event';
+import type { EventBody, EventsEnd, EventsError, EventType } from '@muster/protocol/schemas/event';
+import { formatSse, sseKeepAlive, sseRetry } from '@muster/protocol/sse';
 import { eventsHeaders, eventsQuery } from '@muster/protocol/schemas/event-schemas';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import { endStreamOnClientClose, writeStreamHeaders } from '../http/exchange.ts';

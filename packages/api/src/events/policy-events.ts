@@ -1,7 +1,7 @@
 import { clusterSettingEntries, formatSetting, policySettingNames } from '@muster/core/model/cluster-settings';
 import type { SettingValues } from '@muster/core/model/cluster-settings';
-import { pickDefined, recordTransition } from '@muster/protocol';
-import type { EventContent } from '@muster/protocol';
+import type { EventContent } from '@muster/protocol/schemas/event';
+import { pickDefined, recordTransition } from '@muster/protocol/schemas/transition';
 import type { RecordChangeOf } from './event-parts.ts';
 
 type SettingsChange = RecordChangeOf<'policy' | 'firewall' | 'encryption'>;

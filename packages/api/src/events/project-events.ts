@@ -1,6 +1,6 @@
 import type { ProjectRevision } from '@muster/core/model/project';
 import { isRolledOut } from '@muster/core/projects/pending-writes';
-import type { EventContent } from '@muster/protocol';
+import type { EventContent } from '@muster/protocol/schemas/event';
 import type { RecordChangeOf } from './event-parts.ts';
 import type { EventTxnContext } from './unit-events.ts';
 

@@ -1,7 +1,7 @@
 import type { Rebalance } from '@muster/core/model/move';
 import { pluralize } from '@muster/core/text/quantities';
-import { recordTransition } from '@muster/protocol';
-import type { EventContent } from '@muster/protocol';
+import type { EventContent } from '@muster/protocol/schemas/event';
+import { recordTransition } from '@muster/protocol/schemas/transition';
 import type { RecordChangeOf } from './event-parts.ts';
 
 type Change = RecordChangeOf<'rebalance'>;

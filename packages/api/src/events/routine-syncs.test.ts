@@ -1,5 +1,5 @@
 import type { Project } from '@muster/core/model/project';
-import type { EventBody } from '@muster/protocol';
+import type { EventBody } from '@muster/protocol/schemas/event';
 import { isRoutineSyncEvent } from './routine-syncs.ts';
 
 const projects = new Map([['shop', { source: { unit: 'sync-shop.service' } } as Project]]);

@@ -1,6 +1,6 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { processActivityOf } from '@muster/core/status/activity';
-import type { EventBody } from '@muster/protocol';
+import type { EventBody } from '@muster/protocol/schemas/event';
 
 /** Whether an event only says that a sync, which runs twice a minute, has begun or ended as usual. */
 export function isRoutineSyncEvent(

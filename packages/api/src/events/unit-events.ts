@@ -5,14 +5,9 @@ import type { UnitState } from '@muster/core/model/unit-state';
 import { processActivityOf } from '@muster/core/status/activity';
 import { healthCheckNote, describeCrash, failureStatusText, describeFlapping } from '@muster/core/status/failure-phrases';
 import { escapeControls } from '@muster/core/text/printable';
-import {
-  eventFields,
-  pickDefined,
-  recordTransition,
-  shortHash,
-  shortMachineId,
-} from '@muster/protocol';
-import type { EventContent } from '@muster/protocol';
+import { eventFields } from '@muster/protocol/schemas/event';
+import type { EventContent } from '@muster/protocol/schemas/event';
+import { pickDefined, recordTransition, shortHash, shortMachineId } from '@muster/protocol/schemas/transition';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** The other changes of an etcd transaction that are needed to explain a single change. */

@@ -3,8 +3,8 @@ import type { PackageUpdates } from '@muster/core/model/package-updates';
 import { formatTimeSpan } from '@muster/core/text/time-span';
 import { describePackages, describeSoakFault } from '@muster/core/updates/package-rollout';
 import { describeUndo, isRolledBack, rollbackSetting, undoOf } from '@muster/core/updates/package-undo';
-import { recordTransition, shortMachineId } from '@muster/protocol';
-import type { EventContent } from '@muster/protocol';
+import type { EventContent } from '@muster/protocol/schemas/event';
+import { recordTransition, shortMachineId } from '@muster/protocol/schemas/transition';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns null when the settings of the group are as before. */

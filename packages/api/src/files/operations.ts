@@ -1,4 +1,4 @@
-import { maxGzippedManifestBytes, gzipManifest, gunzipManifest } from '@muster/client';
+import { maxGzippedManifestBytes, gzipManifest, gunzipManifest } from '@muster/client/bundle-bodies';
 import { budgetBytesPerBundleEntry } from '@muster/control/access/hourly-budgets';
 import { perServer } from '@muster/control/common/context';
 import type { ControlContext } from '@muster/control/common/context';
@@ -26,7 +26,7 @@ import type { Digest } from '@muster/core/model/bundle';
 import { forEachLimited } from '@muster/core/runtime/concurrency';
 import { NotFoundError } from '@muster/core/runtime/errors';
 import { getOrCreate } from '@muster/core/runtime/get-or-create';
-import type { BundlesBody, BundleStoredBody } from '@muster/protocol';
+import type { BundlesBody, BundleStoredBody } from '@muster/protocol/bodies';
 import * as schemas from '@muster/protocol/schemas/bundle-schemas';
 import { listFreshnessQuery } from '@muster/protocol/schemas/queries';
 import { addAuditFields } from '../http/audit.ts';

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { gunzipSync } from 'node:zlib';
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { createPeers } from '@muster/control/common/peers';
 import { buildSelection } from '@muster/core/files/selection';
 import { until } from '../../../registry/src/testing/fixture.ts';

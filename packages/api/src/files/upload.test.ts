@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { connect } from 'node:net';
 import { gzipSync } from 'node:zlib';
-import { createApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
 import { selectedFiles, buildSelection } from '@muster/core/files/selection';
 import type { BundleContentStream } from '@muster/core/interfaces/bundle-store';
 import { until } from '../../../registry/src/testing/fixture.ts';

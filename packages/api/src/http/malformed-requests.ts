@@ -2,7 +2,7 @@ import { STATUS_CODES } from 'node:http';
 import type { RequestListener, Server as HttpServer, ServerResponse } from 'node:http';
 import type { Server as HttpsServer } from 'node:https';
 import type { Duplex } from 'node:stream';
-import type { ErrorBody } from '@muster/protocol';
+import type { ErrorBody } from '@muster/protocol/bodies';
 import { hasBinaryBody, isBinaryTransfer } from './transfer.ts';
 
 /**

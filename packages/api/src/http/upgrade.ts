@@ -8,7 +8,7 @@ import type {
 import type { Server as HttpsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
-import { ExecFrameChannel, execUpgradeHeader } from '@muster/client';
+import { ExecFrameChannel, execUpgradeHeader } from '@muster/client/run-channel';
 import { InvalidInputError } from '@muster/core/runtime/errors';
 import type { HttpExchange } from './exchange.ts';
 import { splitPathAndQuery } from './request-target.ts';

@@ -1,4 +1,4 @@
-import { createApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
 import { totalUsage } from './machine-usage.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 

@@ -1,6 +1,6 @@
 import type { ControlContext } from '@muster/control/common/context';
 import type { UnitUsage } from '@muster/core/interfaces/inspector';
-import type { MachineUsageBody } from '@muster/protocol';
+import type { MachineUsageBody } from '@muster/protocol/bodies';
 import type { HttpExchange } from '../http/exchange.ts';
 
 /** CPU usage is the difference between two measurements that are this far apart. */

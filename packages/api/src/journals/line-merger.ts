@@ -1,4 +1,4 @@
-import type { JournalLine } from '@muster/protocol';
+import type { JournalLine } from '@muster/protocol/journal';
 
 /** Reading from a machine pauses while this many of its characters are queued. */
 const maxQueued = 512 * 1024;

@@ -1,6 +1,6 @@
 import type { ControlContext } from '@muster/control/common/context';
 import { MusterError } from '@muster/core/runtime/errors';
-import { splitLines } from '@muster/protocol';
+import { splitLines } from '@muster/protocol/journal';
 import { localJournalQuery } from '@muster/protocol/schemas/journal-schemas';
 import { jsonLines } from '../http/exchange.ts';
 import { validateQuery } from '../v1/check-body.ts';

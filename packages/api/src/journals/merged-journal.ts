@@ -3,7 +3,7 @@ import type { ControlContext } from '@muster/control/common/context';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { Clock } from '@muster/core/runtime/clock';
 import { InvalidInputError, MusterError } from '@muster/core/runtime/errors';
-import type { JournalLine, MergedJournalRequest } from '@muster/protocol';
+import type { JournalLine, MergedJournalRequest } from '@muster/protocol/journal';
 import { jsonLines } from '../http/exchange.ts';
 import { JournalLineMerger } from './line-merger.ts';
 import { journalGapLine, MachineJournalReader } from './machine-reader.ts';

@@ -6,7 +6,7 @@ import { RequestError } from '@muster/control/common/errors';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { allProjects } from '@muster/core/model/access';
 import type { Clock } from '@muster/core/runtime/clock';
-import type { JournalPosition, MergedJournalRequest } from '@muster/protocol';
+import type { JournalPosition, MergedJournalRequest } from '@muster/protocol/journal';
 import * as schemas from '@muster/protocol/schemas/journal-schemas';
 import { sendStream } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';

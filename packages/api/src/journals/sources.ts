@@ -5,7 +5,7 @@ import { InvalidInputError, NotFoundError } from '@muster/core/runtime/errors';
 import { compileGlob } from '@muster/core/text/glob';
 import { surgeNameOf } from '@muster/core/unit-file/surge-name';
 import { templateOf } from '@muster/core/unit-file/unit-name';
-import type { MergedJournalRequest } from '@muster/protocol';
+import type { MergedJournalRequest } from '@muster/protocol/journal';
 import { quoted } from '@muster/protocol/schemas/quoted';
 
 export const maxJournalMachines = 50;

@@ -1,6 +1,6 @@
 import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
 import type { Clock } from '@muster/core/runtime/clock';
-import { listRowKeyFunctions } from '@muster/protocol';
+import { listRowKeyFunctions } from '@muster/protocol/list-changes';
 import type { HttpExchange } from '../http/exchange.ts';
 import { incrementalListHandler } from './list-handlers.ts';
 

@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { createApiClient } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
+import type { ApiClient } from '@muster/client/client';
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';

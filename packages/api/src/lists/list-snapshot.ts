@@ -4,7 +4,7 @@ import { waitForView } from '@muster/control/common/wait-for-view';
 import type { ClusterSnapshot, DisplayView } from '@muster/core/interfaces/cluster-view';
 import type { Identity } from '@muster/core/model/access';
 import { tryOrNull } from '@muster/core/runtime/errors';
-import { longPollTimeoutMs } from '@muster/protocol';
+import { longPollTimeoutMs } from '@muster/protocol/list-changes';
 import type { HttpExchange } from '../http/exchange.ts';
 import { readRevisionQuery } from '../v1/read-request.ts';
 

@@ -26,8 +26,8 @@ import {
 import { renderLeftData } from '@muster/control/render/left-data';
 import { renderMachines } from '@muster/control/render/render';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
-import { listRowKeyFunctions } from '@muster/protocol';
-import type { CordonRequest, MachinesBody, MetadataBody } from '@muster/protocol';
+import type { CordonRequest, MachinesBody, MetadataBody } from '@muster/protocol/bodies';
+import { listRowKeyFunctions } from '@muster/protocol/list-changes';
 import {
   drainQuery,
   listFreshnessQuery,

@@ -5,7 +5,7 @@ import { buildHostNameTable } from '@muster/core/names/name-table';
 import { unitDnsNames } from '@muster/core/options/network-name';
 import { healthCheckNote } from '@muster/core/status/failure-phrases';
 import { parseUnitName } from '@muster/core/unit-file/unit-name';
-import type { DnsNamesBody, PrometheusTargetsBody } from '@muster/protocol';
+import type { DnsNamesBody, PrometheusTargetsBody } from '@muster/protocol/bodies';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import { toJsonBuffer } from '../http/exchange.ts';
 import { sendList, snapshotGetOperation, snapshotRead } from '../lists/list-handlers.ts';

@@ -1,7 +1,7 @@
 import { webhookServiceOf } from '@muster/core/model/notify';
 import type { NotifySettings } from '@muster/core/model/notify';
 import { InvalidInputError } from '@muster/core/runtime/errors';
-import type { AlertSettingsPatch } from '@muster/protocol';
+import type { AlertSettingsPatch } from '@muster/protocol/bodies';
 
 /**
  * Makes the URL of a well-known service work as it was copied. The format that the host needs is

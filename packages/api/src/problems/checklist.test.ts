@@ -1,5 +1,5 @@
 import { missingSetupOf } from '@muster/core/status/checklist';
-import type { ClusterProblemsBody } from '@muster/protocol';
+import type { ClusterProblemsBody } from '@muster/protocol/bodies';
 import { idOf, MadeUpCluster } from '../testing/made-up-cluster.ts';
 import { RoutedCluster } from '../testing/routed-cluster.ts';
 

@@ -1,5 +1,5 @@
 import type { AccessRole } from '@muster/core/model/access';
-import { createKey } from '@muster/trust';
+import { createKey } from '@muster/trust/keys';
 import { joinCluster } from '../../../client/src/join-cluster.ts';
 import { until } from '../testing/process-runner.ts';
 import { TrustedCluster } from '../testing/trusted-cluster.ts';

@@ -1,4 +1,4 @@
-import type { ClusterProblemsBody } from '@muster/protocol';
+import type { ClusterProblemsBody } from '@muster/protocol/bodies';
 import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
 import { encodeBundleReplicas, encodeBundle } from '../../../registry/src/records/bundle-codec.ts';
 import { until } from '../../../registry/src/testing/fixture.ts';

@@ -10,7 +10,7 @@ import { missingSetupOf } from '@muster/core/status/checklist';
 import { conditionOf } from '@muster/core/status/condition';
 import { rebootsAsPlanned } from '@muster/core/status/server-problems';
 import { upgradeWaitsFor } from '@muster/core/status/upgrade';
-import type { ClusterProblemsBody } from '@muster/protocol';
+import type { ClusterProblemsBody } from '@muster/protocol/bodies';
 import { toJsonBuffer } from '../http/exchange.ts';
 import type { JsonText } from '../http/exchange.ts';
 import { sendList, snapshotRead } from '../lists/list-handlers.ts';

@@ -1,4 +1,4 @@
-import type { ClusterProblemsBody } from '@muster/protocol';
+import type { ClusterProblemsBody } from '@muster/protocol/bodies';
 import { idOf, MadeUpCluster } from '../testing/made-up-cluster.ts';
 
 let made: MadeUpCluster;

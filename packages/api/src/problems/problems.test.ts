@@ -1,7 +1,7 @@
-import { createApiClient } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
+import type { ApiClient } from '@muster/client/client';
 import type { StateReport } from '@muster/core/interfaces/agent-registry';
-import type { ClusterProblemsBody } from '@muster/protocol';
+import type { ClusterProblemsBody } from '@muster/protocol/bodies';
 import { until } from '../../../registry/src/testing/fixture.ts';
 import { idOf, MadeUpCluster } from '../testing/made-up-cluster.ts';
 

@@ -1,7 +1,8 @@
-import { createApiClient, joinCluster } from '@muster/client';
-import type { ApiClient } from '@muster/client';
-import type { ProjectApplyRequest } from '@muster/protocol';
-import { createKey } from '@muster/trust';
+import { createApiClient } from '@muster/client/client';
+import type { ApiClient } from '@muster/client/client';
+import { joinCluster } from '@muster/client/join-cluster';
+import type { ProjectApplyRequest } from '@muster/protocol/bodies';
+import { createKey } from '@muster/trust/keys';
 import { TrustedCluster } from '../testing/trusted-cluster.ts';
 
 jest.setTimeout(120_000);

@@ -1,4 +1,4 @@
-import type { ProjectPlanBody } from '@muster/protocol';
+import type { ProjectPlanBody } from '@muster/protocol/bodies';
 import { MadeUpCluster } from '../testing/made-up-cluster.ts';
 
 const plain = '[Service]\nExecStart=/bin/true\n';

@@ -1,5 +1,5 @@
-import { createApiClient } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
+import type { ApiClient } from '@muster/client/client';
 import { setCredential } from '@muster/control/credentials/write-credential';
 import type { MachineNotes } from '@muster/core/model/machine-notes';
 import { recordVersion } from '@muster/core/model/releases';

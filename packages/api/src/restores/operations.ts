@@ -11,14 +11,8 @@ import { isKeptCopyReleased, keptCopiesOf } from '@muster/core/status/kept-copie
 import { jobsWithForgottenRun, keptCredentials, newerPinNotes, noteAgainstPin } from '@muster/core/status/noted-records';
 import { unrestoredMachineAddresses, twoClustersRemedy } from '@muster/core/status/restore-problems';
 import { shortList } from '@muster/core/text/first-few';
-import { pickDefined } from '@muster/protocol';
-import type {
-  AcceptRestoreRequest,
-  KeptCopiesReleasedBody,
-  KeptUnitFilesBody,
-  RestoreAcceptedBody,
-  RestoreStatusBody,
-} from '@muster/protocol';
+import type { AcceptRestoreRequest, KeptCopiesReleasedBody, KeptUnitFilesBody, RestoreAcceptedBody, RestoreStatusBody } from '@muster/protocol/bodies';
+import { pickDefined } from '@muster/protocol/schemas/transition';
 import * as schemas from '@muster/protocol/schemas/restore-schemas';
 import { addAuditFields, addAuditUnits } from '../http/audit.ts';
 import type { HttpExchange } from '../http/exchange.ts';

@@ -1,7 +1,7 @@
-import { createApiClient } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
+import type { ApiClient } from '@muster/client/client';
 import { recordVersion } from '@muster/core/model/releases';
-import type { RestoreStatusBody } from '@muster/protocol';
+import type { RestoreStatusBody } from '@muster/protocol/bodies';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import { KeptCopies } from '../testing/kept-copies.ts';
 

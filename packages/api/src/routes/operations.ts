@@ -1,4 +1,4 @@
-import { ApiError } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
 import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { peerUnreachableError } from '@muster/control/common/peers';

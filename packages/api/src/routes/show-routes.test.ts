@@ -1,4 +1,4 @@
-import type { ClusterProblemsBody, RoutesBody } from '@muster/protocol';
+import type { ClusterProblemsBody, RoutesBody } from '@muster/protocol/bodies';
 import { until } from '../../../registry/src/testing/fixture.ts';
 import { idOf, MadeUpCluster } from '../testing/made-up-cluster.ts';
 import { RoutedCluster, shop } from '../testing/routed-cluster.ts';

@@ -2,8 +2,8 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import type { Server, Socket } from 'node:net';
-import { forwardSocket } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
+import { forwardSocket } from '@muster/client/forward-socket';
 import { TrustedCluster } from '../testing/trusted-cluster.ts';
 import type { Served } from '../testing/trusted-cluster.ts';
 

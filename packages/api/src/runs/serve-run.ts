@@ -1,5 +1,6 @@
-import { ApiError } from '@muster/client';
-import type { RemoteRun, ExecFrameChannel } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import type { RemoteRun } from '@muster/client/remote-run';
+import type { ExecFrameChannel } from '@muster/client/run-channel';
 import type { RemoteRunStarter } from '@muster/control/runs/reach-runner';
 import { ExecRefusedError } from '@muster/core/interfaces/exec';
 import { InvalidInputError, messageOf } from '@muster/core/runtime/errors';

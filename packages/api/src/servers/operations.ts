@@ -3,7 +3,7 @@ import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { quorumStatusOf } from '@muster/core/recovery/servers';
 import type { EtcdMaintenanceDecision } from '@muster/core/status/maintenance-turn';
-import type { EtcdMaintenanceBody } from '@muster/protocol';
+import type { EtcdMaintenanceBody } from '@muster/protocol/bodies';
 import { addAuditFields } from '../http/audit.ts';
 import { sendJson } from '../http/exchange.ts';
 import { defineOperations } from '../v1/define-operations.ts';

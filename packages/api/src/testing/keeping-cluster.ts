@@ -1,5 +1,5 @@
-import { createApiClient } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
+import type { ApiClient } from '@muster/client/client';
 import type { Machine } from '@muster/core/model/machine';
 import type { Clock } from '@muster/core/runtime/clock';
 import { realClock } from '../../../registry/src/store/real-clock.ts';

@@ -7,7 +7,7 @@ import type { Unit } from '@muster/core/model/unit';
 import { mergeTimerHistory } from '@muster/core/unit-facts/timer-history';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { parseUnitName } from '@muster/core/unit-file/unit-name';
-import type { TimersBody } from '@muster/protocol';
+import type { TimersBody } from '@muster/protocol/bodies';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import { defineOperations } from '../v1/define-operations.ts';
 

@@ -1,5 +1,5 @@
-import { createApiClient } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
+import type { ApiClient } from '@muster/client/client';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import type { Answer } from '../testing/fixture.ts';
 

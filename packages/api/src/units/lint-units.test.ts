@@ -1,4 +1,4 @@
-import { createApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
 import type { UnitLinter } from '@muster/core/interfaces/unit-linter';
 import { ApiFixture } from '../testing/fixture.ts';
 

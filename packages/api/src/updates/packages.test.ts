@@ -1,5 +1,5 @@
-import { createApiClient } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
+import type { ApiClient } from '@muster/client/client';
 import type { PackageReport } from '@muster/core/model/package-updates';
 import { idOf, MadeUpCluster } from '../testing/made-up-cluster.ts';
 

@@ -1,8 +1,8 @@
-import { createApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
 import type { Peers } from '@muster/control/common/peers';
 import { fakePeers } from '@muster/control/testing/fake-peers';
 import { collectUsage, machinesToPollForUsage } from '@muster/control/use/collect-usage';
-import type { UsageBody } from '@muster/protocol';
+import type { UsageBody } from '@muster/protocol/bodies';
 import { countersOf } from '../../../core/src/testing/counters.ts';
 import { VirtualClock } from '../../../core/src/testing/virtual-clock.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';

@@ -1,6 +1,6 @@
 import type { TSchema } from '@sinclair/typebox';
 import type { ControlContext } from '@muster/control/common/context';
-import type { ApiEndpoint, JsonEndpoint, ResponseOf } from '@muster/protocol';
+import type { ApiEndpoint, JsonEndpoint, ResponseOf } from '@muster/protocol/endpoint-types';
 import { endpoints } from '@muster/protocol/schemas/endpoints';
 import type { EndpointSchemas } from '@muster/protocol/schemas/endpoints';
 import type { HttpExchange, Sent } from '../http/exchange.ts';

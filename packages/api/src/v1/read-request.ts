@@ -3,7 +3,7 @@ import type { JournalQuery } from '@muster/core/interfaces/inspector';
 import { unique } from '@muster/core/options/option-values';
 import { InvalidInputError } from '@muster/core/runtime/errors';
 import { reservedNameProblem } from '@muster/core/unit-file/reserved-names';
-import type { UnitsDryRunRequest, UnitWriteRequest, WaitRequest } from '@muster/protocol';
+import type { UnitsDryRunRequest, UnitWriteRequest, WaitRequest } from '@muster/protocol/bodies';
 import { projectName } from '@muster/protocol/schemas/project-schemas';
 import { journalQuery, incrementalListQuery } from '@muster/protocol/schemas/queries';
 import { quoted } from '@muster/protocol/schemas/quoted';

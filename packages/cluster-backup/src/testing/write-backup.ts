@@ -2,10 +2,12 @@ import { createHash } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import type { Manifest } from '@muster/core/files/manifest';
 import { selectedFiles } from '@muster/core/files/selection';
-import { gzipFileStream } from '@muster/files';
+import { gzipFileStream } from '@muster/files/stream/pack';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
-import { createBackupEncryption, packBackup } from '../index.ts';
-import type { BackupManifest, BundleToPack } from '../index.ts';
+import { createBackupEncryption } from '../age.ts';
+import type { BackupManifest } from '../manifest.ts';
+import { packBackup } from '../pack.ts';
+import type { BundleToPack } from '../pack.ts';
 
 export interface TestBackup {
   /** As `etcdctl snapshot save` writes it. The default only looks like one. */

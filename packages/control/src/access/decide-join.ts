@@ -3,14 +3,10 @@ import type { Identity, JoinToken } from '@muster/core/model/access';
 import type { Machine } from '@muster/core/model/machine';
 import { ConflictError, InvalidInputError } from '@muster/core/runtime/errors';
 import { isLongLivedToken } from '@muster/core/status/expiry-problems';
-import type { JoinRequest } from '@muster/protocol';
-import {
-  assertOneRolePerName,
-  certificateLifeMs,
-  roleAndProjectOf,
-  shortTokenId,
-} from '@muster/trust';
-import type { RequesterAndTime } from '@muster/trust';
+import type { JoinRequest } from '@muster/protocol/bodies';
+import type { RequesterAndTime } from '@muster/trust/certificates';
+import { assertOneRolePerName, roleAndProjectOf, shortTokenId } from '@muster/trust/tokens';
+import { certificateLifeMs } from '@muster/trust/validity';
 import { RequestError } from '../common/errors.ts';
 
 export const maxClockSkewMs = 5 * 60_000;

@@ -3,7 +3,7 @@ import { isMachineRole } from '@muster/core/model/access';
 import type { Identity } from '@muster/core/model/access';
 import type { Origin } from '@muster/core/model/unit';
 import { ConflictError } from '@muster/core/runtime/errors';
-import { etcdUserOf } from '@muster/trust';
+import { etcdUserOf } from '@muster/trust/names';
 import type { ClusterAuthServices, RevocationCause } from '../common/cluster-access.ts';
 import { retryOnConflict } from '../common/retry.ts';
 

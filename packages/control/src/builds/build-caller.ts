@@ -1,4 +1,4 @@
-import type { BuildCaller } from '@muster/protocol';
+import type { BuildCaller } from '@muster/protocol/bodies';
 import { deployerBudgetsOf } from '../access/hourly-budgets.ts';
 import type { ControlContext, ProjectByteBudget } from '../common/context.ts';
 

@@ -1,14 +1,14 @@
 import { startBuilder } from '@muster/builds/run-builder';
 import type { BuilderHost } from '@muster/builds/run-builder';
-import { ApiError } from '@muster/client';
-import type { RemoteRun } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import type { RemoteRun } from '@muster/client/remote-run';
 import type { FileEntry } from '@muster/core/files/manifest';
 import { downloadKey } from '@muster/core/files/sources';
 import { CommandFailedError } from '@muster/core/runtime/command-errors';
-import { gzipFileStream } from '@muster/files';
+import { gzipFileStream } from '@muster/files/stream/pack';
 import { FileSourceError } from '@muster/files/sources/source-errors';
 import { SpoolFile } from '@muster/files/sources/spool';
-import type { BuildCaller, DownloadLine, DownloadRequest } from '@muster/protocol';
+import type { BuildCaller, DownloadLine, DownloadRequest } from '@muster/protocol/bodies';
 import type { ControlContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';
 import downloadScript from './download.sh' with { type: 'text' };

@@ -1,11 +1,11 @@
 import { randomBytes } from 'node:crypto';
 import { BuildInterruptedError } from '@muster/builds/build-interrupted';
 import { runBuild } from '@muster/builds/run-build';
-import { ApiError } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
 import { CommandFailedError } from '@muster/core/runtime/command-errors';
 import { MusterError } from '@muster/core/runtime/errors';
 import { linkSignals } from '@muster/core/runtime/signals';
-import type { BuildCaller, BuildJob, BuildLine } from '@muster/protocol';
+import type { BuildCaller, BuildJob, BuildLine } from '@muster/protocol/bodies';
 import { errorCodes } from '@muster/protocol/schemas/error-codes';
 import type { ControlContext } from '../common/context.ts';
 import { isErrorCode } from '../common/errors.ts';

@@ -1,4 +1,4 @@
-import type { BuildLine, LocalBuildRequest, LocalCancelRequest } from '@muster/protocol';
+import type { BuildLine, LocalBuildRequest, LocalCancelRequest } from '@muster/protocol/bodies';
 import type { ControlContext } from '../common/context.ts';
 import { viewCatchUpTimeoutMs } from '../common/retry.ts';
 import { drivenBuildsOf } from './driven-builds.ts';

@@ -3,7 +3,7 @@ import type { BuildHost } from '@muster/builds/run-build';
 import { CommandFailedError } from '@muster/core/runtime/command-errors';
 import { fallbackOnError, NotFoundError } from '@muster/core/runtime/errors';
 import { escapeControls } from '@muster/core/text/printable';
-import type { BuildCaller } from '@muster/protocol';
+import type { BuildCaller } from '@muster/protocol/bodies';
 import type { ControlContext } from '../common/context.ts';
 import { isRefusal } from '../common/errors.ts';
 import { listVariables } from '../credentials/project-variables.ts';

@@ -2,7 +2,7 @@ import type { BundleToStore } from '@muster/builds/run-build';
 import { selectedFiles } from '@muster/core/files/selection';
 import type { FileSelection } from '@muster/core/files/selection';
 import type { BundleContentStream } from '@muster/core/interfaces/bundle-store';
-import type { BuildCaller, BundleStoredBody } from '@muster/protocol';
+import type { BuildCaller, BundleStoredBody } from '@muster/protocol/bodies';
 import { budgetBytesPerBundleEntry } from '../access/hourly-budgets.ts';
 import type { ControlContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';

@@ -6,7 +6,7 @@ import { warnOnce } from '@muster/core/runtime/log';
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import { upgradeObstacles, upgradeWaitsFor } from '@muster/core/status/upgrade';
-import type { UpgradeFinishedBody } from '@muster/protocol';
+import type { UpgradeFinishedBody } from '@muster/protocol/bodies';
 import type { ControlContext, WriteContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';
 import { retryWithSnapshot, viewCatchUpTimeoutMs } from '../common/retry.ts';

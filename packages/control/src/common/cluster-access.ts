@@ -1,7 +1,7 @@
 import type { AccessRegistry } from '@muster/core/interfaces/access';
 import type { Identity, MachineRole } from '@muster/core/model/access';
-import type { JoiningMachine } from '@muster/protocol';
-import { serverUrl } from '@muster/trust';
+import type { JoiningMachine } from '@muster/protocol/bodies';
+import { serverUrl } from '@muster/trust/names';
 
 /** The services that the API needs in a cluster that `musterctl init` has made. */
 export interface ClusterAuthServices {

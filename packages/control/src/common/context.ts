@@ -20,12 +20,7 @@ import type { Clock } from '@muster/core/runtime/clock';
 import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { Log } from '@muster/core/runtime/log';
 import type { EtcdMaintenanceDecision } from '@muster/core/status/maintenance-turn';
-import type {
-  AlertTestResultBody,
-  DiskFreedBody,
-  DiskUsageBody,
-  MachineDetailsBody,
-} from '@muster/protocol';
+import type { AlertTestResultBody, DiskFreedBody, DiskUsageBody, MachineDetailsBody } from '@muster/protocol/bodies';
 import type { ClusterAuthServices } from './cluster-access.ts';
 import type { PeerContext } from './peers.ts';
 

@@ -12,7 +12,7 @@ import { conditionOf, isServing, outcomeOf } from '@muster/core/status/condition
 import { healthCheckNote, describeFailedOutcome, unitFailureReason, failureStatusText } from '@muster/core/status/failure-phrases';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import type { UnitFacts } from '@muster/core/unit-facts/unit-facts';
-import type { CredentialListBody, CredentialRestartsBody } from '@muster/protocol';
+import type { CredentialListBody, CredentialRestartsBody } from '@muster/protocol/bodies';
 import { isStateUpToDate } from '../render/current-state.ts';
 import { copiesUsingCredential, unitsByCredential } from './credential-uses.ts';
 

@@ -6,7 +6,7 @@ import { isRestorePending } from '@muster/core/recovery/restore';
 import { certificateFinder, hostOfDirectives } from '@muster/core/routes/proxy-credentials';
 import { findProxyUnit } from '@muster/core/routes/proxy-unit';
 import { shortList } from '@muster/core/text/first-few';
-import type { CredentialRestartsBody } from '@muster/protocol';
+import type { CredentialRestartsBody } from '@muster/protocol/bodies';
 
 type Loading = NonNullable<CredentialRestartsBody['proxy']>;
 type Progress = Pick<Loading['machines'][number], 'state' | 'reason'>;

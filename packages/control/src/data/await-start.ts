@@ -2,7 +2,7 @@ import { currentFactsOf } from '@muster/core/data/directories';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { reportedUnitProgress } from '@muster/core/projects/unit-progress';
 import { conditionOf } from '@muster/core/status/condition';
-import type { FailedStart } from '@muster/data';
+import type { FailedStart } from '@muster/data/operations/host';
 import { awaitCondition } from './leader-cluster.ts';
 import type { OperationTask } from './leader-cluster.ts';
 

@@ -1,5 +1,6 @@
-import { ApiError, UnreachableError } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import type { ApiClient } from '@muster/client/client';
+import { UnreachableError } from '@muster/client/endpoint';
 import type { ServedBundles } from '@muster/core/interfaces/bundle-store';
 import type { Machine } from '@muster/core/model/machine';
 import { messageOf } from '@muster/core/runtime/errors';

@@ -7,8 +7,8 @@ import { NotFoundError } from '@muster/core/runtime/errors';
 import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
-import { pickDefined } from '@muster/protocol';
-import type { BundleBody, BundlesBody } from '@muster/protocol';
+import type { BundleBody, BundlesBody } from '@muster/protocol/bodies';
+import { pickDefined } from '@muster/protocol/schemas/transition';
 import { bundleDigestsOfProject, projectOwnsUnitName } from '../access/deployer-rights.ts';
 import {
   isBundleOnReplica,

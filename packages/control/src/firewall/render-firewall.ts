@@ -5,7 +5,7 @@ import { firewallPortsOf } from '@muster/core/options/public-ports';
 import { groupBy } from '@muster/core/runtime/group-by';
 import { whyFirewallIsOpen } from '@muster/core/status/machine-problems';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
-import type { FirewallBody } from '@muster/protocol';
+import type { FirewallBody } from '@muster/protocol/bodies';
 
 export function renderFirewall(snapshot: ClusterSnapshot): FirewallBody {
   const { revision, firewall, units, files, machines } = snapshot;

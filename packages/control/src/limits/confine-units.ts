@@ -8,7 +8,7 @@ import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 import { lastOption, parseUnitFile, tryParseUnitFile } from '@muster/core/unit-file/parser';
 import type { UnitFile } from '@muster/core/unit-file/parser';
 import { parseUnitName, templateOf } from '@muster/core/unit-file/unit-name';
-import type { ProjectApplyRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol/bodies';
 import { assertNoUnitRefusals, RequestError, unitRefusal } from '../common/errors.ts';
 import type { UnitRefusal } from '../common/errors.ts';
 import { overQuotaPhrase, projectQuotaUsage } from './quota.ts';

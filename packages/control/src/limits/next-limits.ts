@@ -4,8 +4,8 @@ import type { PortSpan, ProjectLimits } from '@muster/core/model/limits';
 import { autoPortRange, routeHostProblem } from '@muster/core/model/route';
 import { readMetadataConditions } from '@muster/core/options/metadata';
 import { InvalidInputError } from '@muster/core/runtime/errors';
-import type { LimitsRequest } from '@muster/protocol';
-import { apiPort } from '@muster/trust';
+import type { LimitsRequest } from '@muster/protocol/bodies';
+import { apiPort } from '@muster/trust/names';
 
 const reservedPorts: readonly (readonly [PortSpan, string])[] = [
   [{ first: 0, last: unprivilegedPorts.first - 1 }, 'root'],

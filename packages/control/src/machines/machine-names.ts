@@ -2,7 +2,7 @@ import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { Identity } from '@muster/core/model/access';
 import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { withTimeout } from '@muster/core/runtime/timeout';
-import type { MachineNamesBody } from '@muster/protocol';
+import type { MachineNamesBody } from '@muster/protocol/bodies';
 import type { ControlContext } from '../common/context.ts';
 import { isMachineAbsent, renderAbsentMachines } from '../render/absent-machines.ts';
 

@@ -1,6 +1,6 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { StickyPin } from '@muster/core/model/pin';
-import type { StickyPinsBody } from '@muster/protocol';
+import type { StickyPinsBody } from '@muster/protocol/bodies';
 
 export function renderPins({ revision, pins }: ClusterSnapshot): StickyPinsBody {
   const rows = [...pins.values()].map(({ unit, machine, hostname = null }) => ({

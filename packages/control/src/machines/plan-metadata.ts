@@ -1,7 +1,7 @@
 import { currentFactsOf } from '@muster/core/data/directories';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { PlacementExplainer } from '@muster/core/interfaces/explainer';
-import type { MetadataPlanBody } from '@muster/protocol';
+import type { MetadataPlanBody } from '@muster/protocol/bodies';
 import { plannedPlacementOf } from '../projects/placements.ts';
 import { dataOnMachine, evictionWarning } from '../render/left-data.ts';
 import { metadataAfterPatch } from './write-metadata.ts';

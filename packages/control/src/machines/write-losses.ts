@@ -3,7 +3,7 @@ import { unitsTiedTo } from '@muster/core/data/directories';
 import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
 import type { Revision } from '@muster/core/model/unit';
 import { tryOrNull } from '@muster/core/runtime/errors';
-import type { MachineForgottenBody, MachinesDeclaredLostBody } from '@muster/protocol';
+import type { MachineForgottenBody, MachinesDeclaredLostBody } from '@muster/protocol/bodies';
 import type { WriteContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';
 import { retryWithSnapshot, viewCatchUpTimeoutMs } from '../common/retry.ts';

@@ -11,7 +11,7 @@ import { warnOnce } from '@muster/core/runtime/log';
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import { shortList } from '@muster/core/text/first-few';
-import { serverUrl } from '@muster/trust';
+import { serverUrl } from '@muster/trust/names';
 import type { ControlContext, WriteContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';
 import { apiUrlOf } from '../common/peers.ts';

@@ -1,5 +1,5 @@
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
-import type { ProjectPlanBody } from '@muster/protocol';
+import type { ProjectPlanBody } from '@muster/protocol/bodies';
 import type { RevisionDraft } from './draft.ts';
 
 type BundlePairs = NonNullable<ProjectPlanBody['appliedTrees']>;

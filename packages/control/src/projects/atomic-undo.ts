@@ -5,7 +5,7 @@ import { currentProjectRevision } from '@muster/core/projects/pending-writes';
 import { warnOnce } from '@muster/core/runtime/log';
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
-import type { RolloutBody } from '@muster/protocol';
+import type { RolloutBody } from '@muster/protocol/bodies';
 import { RequestError, isRefusal } from '../common/errors.ts';
 import { applyProject, planProject } from './apply-project.ts';
 import type { ProjectApplyContext } from './apply-project.ts';

@@ -5,7 +5,7 @@ import { isRolledOut } from '@muster/core/projects/pending-writes';
 import { shortList } from '@muster/core/text/first-few';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { optionValues, tryParseUnitFile } from '@muster/core/unit-file/parser';
-import type { FollowStatusBody } from '@muster/protocol';
+import type { FollowStatusBody } from '@muster/protocol/bodies';
 import { changeByHand } from './unit-changes.ts';
 
 /** Compares a project with what it follows. Undefined if it follows nothing, as in a trial. */

@@ -7,7 +7,7 @@ import { groupBy } from '@muster/core/runtime/group-by';
 import { parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import type { UnitOption } from '@muster/core/unit-file/parser';
 import { parseUnitName, templateOf } from '@muster/core/unit-file/unit-name';
-import type { ProjectApplyRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol/bodies';
 import { isSameApartFromAssets } from './next-revision.ts';
 
 /**

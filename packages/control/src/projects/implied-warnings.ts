@@ -2,7 +2,7 @@ import { missingInstanceWarning, quotedSettingsLine, unusedJobWarning } from '@m
 import { missingStartedInstances, projectDependencyWarnings } from '@muster/core/projects/unit-dependencies';
 import { groupBy } from '@muster/core/runtime/group-by';
 import { firstFewSentences } from '@muster/core/text/first-few';
-import type { ProjectPlanBody } from '@muster/protocol';
+import type { ProjectPlanBody } from '@muster/protocol/bodies';
 import type { RevisionDraft } from './draft.ts';
 
 interface UnitWarning {

@@ -8,7 +8,7 @@ import { shortList } from '@muster/core/text/first-few';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { parseUnitFile, serializeUnitFile, tryParseUnitFile } from '@muster/core/unit-file/parser';
 import { templateOf } from '@muster/core/unit-file/unit-name';
-import type { ProjectApplyRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol/bodies';
 
 type RequestedUnits = NonNullable<ProjectApplyRequest['units']>;
 

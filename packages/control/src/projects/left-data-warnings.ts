@@ -4,7 +4,7 @@ import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { PlacementPreview } from '@muster/core/interfaces/explainer';
 import { shortList } from '@muster/core/text/first-few';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
-import type { PlannedUnitChangeBody } from '@muster/protocol';
+import type { PlannedUnitChangeBody } from '@muster/protocol/bodies';
 import { evictionWarning } from '../render/left-data.ts';
 import { pinnedMachineName } from '../units/sticky-files.ts';
 import type { RevisionDraft } from './draft.ts';

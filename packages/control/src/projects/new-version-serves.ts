@@ -8,7 +8,7 @@ import { surgeSourceHash } from '@muster/core/unit-facts/surge-file';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { isSurgeName, withoutSurgePrefix } from '@muster/core/unit-file/surge-name';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
-import type { RolloutBody } from '@muster/protocol';
+import type { RolloutBody } from '@muster/protocol/bodies';
 
 /**
  * Describes the rest of a rollout once all proxies send the new requests of its routes to the new

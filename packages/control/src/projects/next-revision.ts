@@ -10,7 +10,7 @@ import { isRestorePending } from '@muster/core/recovery/restore';
 import { keptCopiesOf } from '@muster/core/status/kept-copies';
 import { hashUnitFile, tryParseUnitFile } from '@muster/core/unit-file/parser';
 import { templateOf } from '@muster/core/unit-file/unit-name';
-import type { ProjectApplyRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol/bodies';
 
 type RevisionOptions = Pick<ProjectApplyRequest, 'prune' | 'adopt' | 'reset' | 'forgetRuns'>;
 

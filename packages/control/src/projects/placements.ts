@@ -6,7 +6,7 @@ import { groupBy } from '@muster/core/runtime/group-by';
 import { isServing } from '@muster/core/status/condition';
 import { groupByReason, summarizeRefusals } from '@muster/core/text/group-reasons';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
-import type { PlannedUnitChangeBody } from '@muster/protocol';
+import type { PlannedUnitChangeBody } from '@muster/protocol/bodies';
 import type { RevisionDraft } from './draft.ts';
 import { planUnitReplacements } from './plan-handovers.ts';
 import type { PlannedUnitOnMachine } from './plan-handovers.ts';

@@ -6,7 +6,7 @@ import { shortList } from '@muster/core/text/first-few';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import type { UnitFile } from '@muster/core/unit-file/parser';
 import { parseUnitName } from '@muster/core/unit-file/unit-name';
-import type { PlannedUnitChangeBody } from '@muster/protocol';
+import type { PlannedUnitChangeBody } from '@muster/protocol/bodies';
 
 /** Warns of the running units that systemd restarts along with a unit, as for `Requires=`. */
 export function withRestartedDependents(

@@ -16,7 +16,7 @@ import { unitFactsOf, jobRunContentHash } from '@muster/core/unit-facts/unit-fac
 import { changedOptions, needsRestart } from '@muster/core/unit-file/compare';
 import type { UnitFile } from '@muster/core/unit-file/parser';
 import { templateOf } from '@muster/core/unit-file/unit-name';
-import type { PlannedUnitChangeBody } from '@muster/protocol';
+import type { PlannedUnitChangeBody } from '@muster/protocol/bodies';
 import type { RevisionDraft } from './draft.ts';
 import { unappliedQuadletWarnings, withRestartedDependents } from './restart-effects.ts';
 import { unitCredentialWarnings } from '../credentials/credential-uses.ts';

@@ -8,7 +8,7 @@ import { currentProjectRevision } from '@muster/core/projects/pending-writes';
 import { InvalidInputError, NotFoundError, UnitFileSyntaxError } from '@muster/core/runtime/errors';
 import { lastOption, tryParseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import { parseUnitName, templateOf } from '@muster/core/unit-file/unit-name';
-import type { ProjectApplyRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol/bodies';
 import { assertNoUnitRefusals, RequestError, unitRefusal } from '../common/errors.ts';
 import type { UnitRefusal } from '../common/errors.ts';
 import { isBackupJobOptional } from '../credentials/backup-secrets.ts';

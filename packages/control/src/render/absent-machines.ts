@@ -1,7 +1,7 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { isHolder } from '@muster/core/model/assignment';
-import { pickDefined } from '@muster/protocol';
-import type { AbsentMachineBody, BrakeBody } from '@muster/protocol';
+import type { AbsentMachineBody, BrakeBody } from '@muster/protocol/bodies';
+import { pickDefined } from '@muster/protocol/schemas/transition';
 
 /** Returns the absent machines that have assignments or a `loss` record, sorted by id. */
 export function renderAbsentMachines(snapshot: ClusterSnapshot): AbsentMachineBody[] {

@@ -2,7 +2,7 @@ import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { PlacementExplainer, UnitDrainOutcome } from '@muster/core/interfaces/explainer';
 import type { MaintenanceTask } from '@muster/core/model/maintenance';
 import { movesUnderWay } from '@muster/core/model/move';
-import type { DrainProgressBody, MachineBody, MovesBody } from '@muster/protocol';
+import type { DrainProgressBody, MachineBody, MovesBody } from '@muster/protocol/bodies';
 import { dataOnMachine } from './left-data.ts';
 
 /** Returns the progress of a machine's drain, or a preview if none has begun. */

@@ -2,7 +2,7 @@ import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { shortList } from '@muster/core/text/first-few';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
-import type { LeftDataBody } from '@muster/protocol';
+import type { LeftDataBody } from '@muster/protocol/bodies';
 
 /** Returns the directories and volumes that a unit would leave on a machine, unless it may lose them. */
 export function dataOnMachine(

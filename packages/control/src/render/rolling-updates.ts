@@ -4,7 +4,7 @@ import type { PlacementExplainer } from '@muster/core/interfaces/explainer';
 import { waitsForTurn } from '@muster/core/model/rolling-update';
 import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { templateOf } from '@muster/core/unit-file/unit-name';
-import type { ClusterBody } from '@muster/protocol';
+import type { ClusterBody } from '@muster/protocol/bodies';
 
 /** How long the reasons are cached, per unit in the cluster. They need a whole scheduler model. */
 const reasonsMsPerUnit = 0.5;

@@ -1,7 +1,7 @@
 import type { Unit } from '@muster/core/model/unit';
 import type { UnitState } from '@muster/core/model/unit-state';
 import { describeUnitProblems } from '@muster/core/status/failure-phrases';
-import type { RescheduleFailuresBody } from '@muster/protocol';
+import type { RescheduleFailuresBody } from '@muster/protocol/bodies';
 import { state as up } from '../testing/active-unit.ts';
 import { renderRescheduleFailures } from './unit-failure.ts';
 

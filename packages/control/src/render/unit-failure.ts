@@ -2,7 +2,7 @@ import { isFailoverHistory } from '@muster/core/model/assignment';
 import type { RescheduleHistory } from '@muster/core/model/assignment';
 import type { Unit } from '@muster/core/model/unit';
 import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
-import type { RescheduleFailuresBody } from '@muster/protocol';
+import type { RescheduleFailuresBody } from '@muster/protocol/bodies';
 
 /**
  * Returns the stored failures of a unit with `Reschedule=`, and the limit from its unit file.

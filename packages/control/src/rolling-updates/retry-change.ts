@@ -1,7 +1,7 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { UnitRegistry, UnitWriteResult } from '@muster/core/interfaces/unit-registry';
 import type { Revision } from '@muster/core/model/unit';
-import type { RolloutRetryBody } from '@muster/protocol';
+import type { RolloutRetryBody } from '@muster/protocol/bodies';
 import type { WriteContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';
 import { conflictPauseMs, retryOnConflict, viewCatchUpTimeoutMs } from '../common/retry.ts';

@@ -1,5 +1,5 @@
 import { NotFoundError } from '@muster/core/runtime/errors';
-import type { OrderRetryBody } from '@muster/protocol';
+import type { OrderRetryBody } from '@muster/protocol/bodies';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import type { WriteContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';

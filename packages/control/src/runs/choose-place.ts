@@ -2,7 +2,7 @@ import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { NotFoundError } from '@muster/core/runtime/errors';
 import { parseUnitName, templateOf } from '@muster/core/unit-file/unit-name';
-import type { ExecTargetBody } from '@muster/protocol';
+import type { ExecTargetBody } from '@muster/protocol/bodies';
 import { RequestError } from '../common/errors.ts';
 
 /** Lists the names to try for `web.service`: itself, then `web@.service`, then `web.timer`. */

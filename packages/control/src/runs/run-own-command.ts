@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { ApiError } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
 import type { ExecResult } from '@muster/core/interfaces/exec';
 import { messageOf } from '@muster/core/runtime/errors';
 import { chooseCopyForRun } from './choose-place.ts';

@@ -1,5 +1,5 @@
 import { Readable } from 'node:stream';
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import type { Peers } from '../common/peers.ts';
 
 type Call = Parameters<ApiClient['rawGet']>[0] & { readonly machine: string };

@@ -6,7 +6,7 @@ import { hashUnitFile, parseUnitFileOrError, serializeUnitFile } from '@muster/c
 import type { UnitFile } from '@muster/core/unit-file/parser';
 import { OptionSizeLimiter } from '@muster/core/unit-file/size-limits';
 import { parseUnitName, templateOf } from '@muster/core/unit-file/unit-name';
-import type { UnitWriteRequest } from '@muster/protocol';
+import type { UnitWriteRequest } from '@muster/protocol/bodies';
 import { assertNoUnitRefusals, RequestError, unitRefusal } from '../common/errors.ts';
 import type { UnitRefusal } from '../common/errors.ts';
 import { checkUnitFileLeniently } from '../files/check-texts.ts';

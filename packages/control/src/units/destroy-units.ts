@@ -1,7 +1,7 @@
 import type { UnitRegistry, UnitWrite } from '@muster/core/interfaces/unit-registry';
 import type { Origin } from '@muster/core/model/unit';
 import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
-import type { DestroyResultBody } from '@muster/protocol';
+import type { DestroyResultBody } from '@muster/protocol/bodies';
 import { retryOnConflict } from '../common/retry.ts';
 import { renderOwningProject } from '../render/render.ts';
 import { restoreHoldField } from './held-requests.ts';

@@ -1,5 +1,5 @@
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import type { WaitRequest } from '@muster/protocol';
+import type { WaitRequest } from '@muster/protocol/bodies';
 import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 import { waitByDirectPolling } from './direct-polling.ts';
 

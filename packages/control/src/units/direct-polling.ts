@@ -2,7 +2,7 @@ import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
 import type { Clock } from '@muster/core/runtime/clock';
 import { MusterError } from '@muster/core/runtime/errors';
 import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
-import type { WaitProgressLine, WaitRequest } from '@muster/protocol';
+import type { WaitProgressLine, WaitRequest } from '@muster/protocol/bodies';
 import { unitWithCopiesOfDetail } from '../render/current-state.ts';
 import { waitOutcome } from './wait-outcome.ts';
 

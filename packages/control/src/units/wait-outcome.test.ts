@@ -1,7 +1,7 @@
 import type { Assignment } from '@muster/core/model/assignment';
 import type { Unit } from '@muster/core/model/unit';
 import type { UnitState } from '@muster/core/model/unit-state';
-import type { AwaitedUnitState } from '@muster/protocol';
+import type { AwaitedUnitState } from '@muster/protocol/bodies';
 import { deriveCurrentState } from '../render/current-state.ts';
 import { assignment, state, unit } from '../testing/active-unit.ts';
 import { waitOutcome } from './wait-outcome.ts';

@@ -4,7 +4,7 @@ import type { Machine } from '@muster/core/model/machine';
 import type { Unit } from '@muster/core/model/unit';
 import type { UnitState } from '@muster/core/model/unit-state';
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import type { WaitProgressLine, AwaitedUnitState } from '@muster/protocol';
+import type { WaitProgressLine, AwaitedUnitState } from '@muster/protocol/bodies';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
 import { assignment, state, unit } from '../testing/active-unit.ts';
 import { waitForUnits } from './wait.ts';

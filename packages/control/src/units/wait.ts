@@ -6,7 +6,7 @@ import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import { linkSignals } from '@muster/core/runtime/signals';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { templateOf } from '@muster/core/unit-file/unit-name';
-import type { WaitProgressLine, WaitRequest } from '@muster/protocol';
+import type { WaitProgressLine, WaitRequest } from '@muster/protocol/bodies';
 import { canGlobalUnitRun } from '../render/global-machines.ts';
 import { storedFailureOfUnitFile } from '../rolling-updates/failed-file.ts';
 import { RollingFailureDetector } from './rolling-failures.ts';

@@ -1,4 +1,4 @@
-import type { UnitWriteRequest } from '@muster/protocol';
+import type { UnitWriteRequest } from '@muster/protocol/bodies';
 import { PlacedCluster } from '../../../registry/src/testing/placed-cluster.ts';
 import { writeUnits } from './write-units.ts';
 

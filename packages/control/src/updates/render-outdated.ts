@@ -5,7 +5,7 @@ import { groupBy } from '@muster/core/runtime/group-by';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { isSurgeName } from '@muster/core/unit-file/surge-name';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
-import type { OsUpdatesBody } from '@muster/protocol';
+import type { OsUpdatesBody } from '@muster/protocol/bodies';
 
 type Outdated = NonNullable<OsUpdatesBody['outdated']>;
 type Remedy = Pick<Outdated['units'][number], 'command' | 'note'>;

@@ -6,7 +6,7 @@ import { awaitedInstallation, describeSoakFault, unexercisedServices } from '@mu
 import { retryTimeOf, undoRefusal } from '@muster/core/updates/package-undo';
 import { updateGroupOf } from '@muster/core/updates/reboot-facts';
 import { rebootWindowState } from '@muster/core/updates/window';
-import type { OsUpdatesBody } from '@muster/protocol';
+import type { OsUpdatesBody } from '@muster/protocol/bodies';
 
 type Row = OsUpdatesBody['machines'][number];
 type Rollout = NonNullable<OsUpdatesBody['packageRollouts']>[number];

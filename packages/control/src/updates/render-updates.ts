@@ -7,7 +7,7 @@ import { unknownNextOsVersion, updateGroupMetadataKey } from '@muster/core/model
 import type { UpdateGroup } from '@muster/core/model/update';
 import { updateGroupOf } from '@muster/core/updates/reboot-facts';
 import { rebootWindowState } from '@muster/core/updates/window';
-import type { OsUpdatesBody } from '@muster/protocol';
+import type { OsUpdatesBody } from '@muster/protocol/bodies';
 import { renderMachineNames } from '../machines/machine-names.ts';
 import { renderDrainProgress } from '../render/drain.ts';
 import { renderMachinePackages, renderPackageRollout } from './render-packages.ts';

@@ -1,6 +1,6 @@
 import { usageHistoryShape } from '@muster/core/model/usage-history';
 import type { UsageHistory, UsageSeries } from '@muster/core/model/usage-history';
-import type { UsageHistoryBody } from '@muster/protocol';
+import type { UsageHistoryBody } from '@muster/protocol/bodies';
 import { localHistoryResponse } from '@muster/protocol/schemas/history-schemas';
 import type { ControlContext } from '../common/context.ts';
 import { pollMachines } from './poll-machines.ts';

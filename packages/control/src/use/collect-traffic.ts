@@ -1,7 +1,7 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { sumTrafficByMinute } from '@muster/core/model/traffic';
 import { groupBy } from '@muster/core/runtime/group-by';
-import type { TrafficBody } from '@muster/protocol';
+import type { TrafficBody } from '@muster/protocol/bodies';
 import { copyTrafficResponse, localTrafficResponse } from '@muster/protocol/schemas/use-schemas';
 import type { ControlContext } from '../common/context.ts';
 import { pollMachines } from './poll-machines.ts';

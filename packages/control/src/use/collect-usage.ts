@@ -2,7 +2,7 @@ import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { UsageSample } from '@muster/core/model/usage';
 import { NotFoundError } from '@muster/core/runtime/errors';
 import { compileGlob } from '@muster/core/text/glob';
-import type { UsageBody, UsageQuery } from '@muster/protocol';
+import type { UsageBody, UsageQuery } from '@muster/protocol/bodies';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import { usageCountersResponse } from '@muster/protocol/schemas/use-schemas';
 import type { ControlContext } from '../common/context.ts';

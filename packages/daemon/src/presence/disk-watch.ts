@@ -3,7 +3,7 @@ import { access, rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '@muster/core/runtime/errors';
 import type { ClockAndLog } from '@muster/core/runtime/log';
-import { CannotWriteError } from '@muster/systemd';
+import { CannotWriteError } from '@muster/systemd/files/replace-file';
 
 interface DiskWatchOptions extends ClockAndLog {
   /** The directories that musterd writes to. */

@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/core/runtime/clock';
-import type { MachineSelfReport } from '@muster/registry';
+import type { MachineSelfReport } from '@muster/registry/presence/presence-record';
 import { createLog } from '../../../telemetry/src/log.ts';
 import { watchSystemChanges } from './facts-watch.ts';
 import { advertisedApiUrl } from '../../../host/src/machine/advertised-url.ts';

@@ -1,8 +1,8 @@
 import { hostname, networkInterfaces } from 'node:os';
 import type { ClockAndLog } from '@muster/core/runtime/log';
-import type { Config } from '@muster/host';
-import { readMachineAddress } from '@muster/host';
-import type { MachineSelfReport } from '@muster/registry';
+import type { Config } from '@muster/host/config/config-model';
+import { readMachineAddress } from '@muster/host/machine/facts';
+import type { MachineSelfReport } from '@muster/registry/presence/presence-record';
 
 interface FactsWatchOptions extends ClockAndLog {
   /** The current configuration and machine record. `watchSystemChanges` replaces `machine`. */

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { CheckpointStore } from '@muster/core/interfaces/local-state';
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import { FakeSystemd } from '@muster/systemd';
+import { FakeSystemd } from '@muster/systemd/fake/fake';
 import {
   announceDaemonStop,
   waitForClientsOnLeave,

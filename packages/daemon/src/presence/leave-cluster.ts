@@ -1,15 +1,16 @@
 import { readFileSync } from 'node:fs';
-import { waitForUnitsAtShutdown } from '@muster/agent';
-import type { Agent, ShutdownWaitResult } from '@muster/agent';
+import type { Agent } from '@muster/agent/agent';
+import { waitForUnitsAtShutdown } from '@muster/agent/outages/machine-shutdown';
+import type { ShutdownWaitResult } from '@muster/agent/outages/machine-shutdown';
 import type { CheckpointStore } from '@muster/core/interfaces/local-state';
 import type { Systemd } from '@muster/core/interfaces/systemd';
 import type { Clock } from '@muster/core/runtime/clock';
 import { messageOf } from '@muster/core/runtime/errors';
 import type { Log } from '@muster/core/runtime/log';
 import { isDown } from '@muster/core/status/activity';
-import type { Config } from '@muster/host';
-import { readMembership } from '@muster/host';
-import type { Registry } from '@muster/registry';
+import type { Config } from '@muster/host/config/config-model';
+import { readMembership } from '@muster/host/config/membership';
+import type { Registry } from '@muster/registry/registry';
 import type { StopDeadline } from '../service-manager/stop-deadline.ts';
 
 interface Leaving {

@@ -2,11 +2,12 @@
 import { mkdtempSync, readdirSync, readFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { join } from 'node:path';
-import { createApiClient } from '@muster/client';
-import { MemoryIdentityStore, MemoryLeaseStore, openRegistry } from '@muster/registry';
-import type { Registry } from '@muster/registry';
-import { noUserManagerReason, startUserManager } from '@muster/systemd/testing';
-import type { UserManager } from '@muster/systemd/testing';
+import { createApiClient } from '@muster/client/client';
+import { MemoryIdentityStore, MemoryLeaseStore } from '@muster/registry/fake-registry';
+import { openRegistry } from '@muster/registry/registry';
+import type { Registry } from '@muster/registry/registry';
+import { noUserManagerReason, startUserManager } from '@muster/systemd/testing/user-manager';
+import type { UserManager } from '@muster/systemd/testing/user-manager';
 import { startEtcd } from '../../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../../registry/src/testing/etcd.ts';
 import { createClock } from '../../../host/src/runtime/clock.ts';

@@ -1,7 +1,9 @@
 import { isAbsolute, join, relative } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { configKeyNames } from '@muster/host';
-import type { Config, ConfigKey, ListenAddress } from '@muster/host';
+import { configKeyNames } from '@muster/host/config/config-keys';
+import type { ConfigKey } from '@muster/host/config/config-keys';
+import type { Config } from '@muster/host/config/config-model';
+import type { ListenAddress } from '@muster/host/config/config-values';
 
 /** The effect of a reload on a running musterd. */
 interface ReloadPlan {

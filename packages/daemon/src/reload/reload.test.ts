@@ -1,5 +1,5 @@
-import type { LiveConfigAndMachine } from '@muster/host';
-import type { MachineSelfReport } from '@muster/registry';
+import type { LiveConfigAndMachine } from '@muster/host/config/running-config';
+import type { MachineSelfReport } from '@muster/registry/presence/presence-record';
 import { ConfigError } from '../../../host/src/config/config.ts';
 import type { Config } from '../../../host/src/config/config-model.ts';
 import { createLog } from '../../../telemetry/src/log.ts';

@@ -1,7 +1,10 @@
 import type { Log } from '@muster/core/runtime/log';
-import { ConfigError } from '@muster/host';
-import type { readCapacity, readMachineAddress, Config, LiveConfigAndMachine } from '@muster/host';
-import type { MachineSelfReport } from '@muster/registry';
+import { ConfigError } from '@muster/host/config/config';
+import type { Config } from '@muster/host/config/config-model';
+import type { LiveConfigAndMachine } from '@muster/host/config/running-config';
+import type { readCapacity } from '@muster/host/machine/capacity';
+import type { readMachineAddress } from '@muster/host/machine/facts';
+import type { MachineSelfReport } from '@muster/registry/presence/presence-record';
 import { addressUnlessLost } from '../presence/facts-watch.ts';
 import { planConfigReload } from './reload-plan.ts';
 

@@ -1,8 +1,8 @@
 import { readFileSync, readlinkSync } from 'node:fs';
-import type { InheritedSocket } from '@muster/api';
+import type { InheritedSocket } from '@muster/api/listen/listener';
 import { MusterError } from '@muster/core/runtime/errors';
-import type { Environment } from '@muster/host';
-import { errorCode } from '@muster/host';
+import type { Environment } from '@muster/host/config/config-sources';
+import { errorCode } from '@muster/host/runtime/error-code';
 
 /** The data that systemd passes for socket activation is invalid. */
 class ActivationError extends MusterError {

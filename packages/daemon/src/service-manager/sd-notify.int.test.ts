@@ -3,8 +3,8 @@ import { chmodSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { noUserManagerReason, startUserManager } from '@muster/systemd/testing';
-import type { UserManager } from '@muster/systemd/testing';
+import { noUserManagerReason, startUserManager } from '@muster/systemd/testing/user-manager';
+import type { UserManager } from '@muster/systemd/testing/user-manager';
 import { createClock } from '../../../host/src/runtime/clock.ts';
 import {
   formatMachineEnvFile,

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import type { Log } from '@muster/core/runtime/log';
-import type { Environment } from '@muster/host';
+import type { Environment } from '@muster/host/config/config-sources';
 
 /** `runProgram` cannot be used here, because it removes NOTIFY_SOCKET from the environment. */
 const run = promisify(execFile);

@@ -1,6 +1,6 @@
 import type { Clock } from '@muster/core/runtime/clock';
 import { pluralize } from '@muster/core/text/quantities';
-import { lostAddressMessage } from '@muster/host';
+import { lostAddressMessage } from '@muster/host/config/own-address';
 import type { SdNotifier } from './sd-notify.ts';
 
 /** The data for the line that `systemctl status musterd` shows. */

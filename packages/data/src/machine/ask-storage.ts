@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
-import type { StorageAnswer, StorageProbe } from '@muster/agent';
+import type { StorageAnswer, StorageProbe } from '@muster/agent/prepare/empty-start-guard';
 import { backupSecretOf } from '@muster/core/data/backup-job';
 import type { BackupGroup } from '@muster/core/model/backup-group';
 import { tryOrNull } from '@muster/core/runtime/errors';
 import type { Log } from '@muster/core/runtime/log';
-import { runProgram } from '@muster/systemd';
+import { runProgram } from '@muster/systemd/programs/run-program';
 import askStorage from '../scripts/ask-storage.sh' with { type: 'text' };
 import directories from '../scripts/directories.sh' with { type: 'text' };
 import restic from '../scripts/restic.sh' with { type: 'text' };

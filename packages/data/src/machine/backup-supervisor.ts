@@ -7,7 +7,7 @@ import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/clust
 import type { Machine } from '@muster/core/model/machine';
 import { messageOf, tryOrNull } from '@muster/core/runtime/errors';
 import type { ClockAndLog } from '@muster/core/runtime/log';
-import { runProgram } from '@muster/systemd';
+import { runProgram } from '@muster/systemd/programs/run-program';
 import { dueBackupDuty } from './backup-duties.ts';
 import type { BackupDuty } from './backup-duties.ts';
 import { backupFaultsOf, readBackupRecords, removeBackupRecord } from './backup-records.ts';

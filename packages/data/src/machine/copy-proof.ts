@@ -1,6 +1,6 @@
 import { readFile, stat } from 'node:fs/promises';
 import { publicStatePath } from '@muster/core/data/directories';
-import { runProgram } from '@muster/systemd';
+import { runProgram } from '@muster/systemd/programs/run-program';
 
 /** This and the format of an entry must agree with `list_files` in backup.sh. */
 const maxEntries = 100_000;

@@ -5,7 +5,7 @@ import type { ExistingDiskImage } from '@muster/core/model/machine';
 import type { CgroupCounters } from '@muster/core/model/usage';
 import type { DiskImage } from '@muster/core/options/disk-max';
 import { messageOf, tryOrNull } from '@muster/core/runtime/errors';
-import { runProgram } from '@muster/systemd';
+import { runProgram } from '@muster/systemd/programs/run-program';
 import { diskImageScript } from '../scripts/disk-image-script.ts';
 import type { DiskImageStep } from '../scripts/disk-image-script.ts';
 

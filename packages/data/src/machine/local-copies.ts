@@ -4,7 +4,7 @@ import { basename, dirname } from 'node:path';
 import type { DataCopy } from '@muster/core/data/copies';
 import type { DirectoryMeasurement, FoundDirectory } from '@muster/core/model/data-copy';
 import { ConflictError, errorCodeOf } from '@muster/core/runtime/errors';
-import { runProgram } from '@muster/systemd';
+import { runProgram } from '@muster/systemd/programs/run-program';
 import copies from '../scripts/copies.sh' with { type: 'text' };
 import directories from '../scripts/directories.sh' with { type: 'text' };
 import { imageFile } from './disk-images.ts';

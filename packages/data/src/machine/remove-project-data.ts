@@ -1,5 +1,5 @@
 import { ConflictError } from '@muster/core/runtime/errors';
-import { runProgram } from '@muster/systemd';
+import { runProgram } from '@muster/systemd/programs/run-program';
 import directories from '../scripts/directories.sh' with { type: 'text' };
 import removeProject from '../scripts/remove-project.sh' with { type: 'text' };
 

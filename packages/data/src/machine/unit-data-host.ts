@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
-import type { UnitDataHost } from '@muster/agent';
+import type { UnitDataHost } from '@muster/agent/prepare/unit-data';
 import { dataScriptDirectory } from '@muster/core/data/backup-job';
 import type { Log } from '@muster/core/runtime/log';
-import { dumpServiceText } from '@muster/systemd';
+import { dumpServiceText } from '@muster/systemd/runs/dump-service';
 import { backupScript } from '../scripts/backup-script.ts';
 import { findImageMountPoints, mountDiskImage } from './disk-images.ts';
 

@@ -5,7 +5,7 @@ import { errorCodeOf, messageOf } from '@muster/core/runtime/errors';
 import { escapeControls } from '@muster/core/text/printable';
 import { formatBytes } from '@muster/core/text/quantities';
 import { optionValues } from '@muster/core/unit-file/parser';
-import type { DataMovePlanBody } from '@muster/protocol';
+import type { DataMovePlanBody } from '@muster/protocol/bodies';
 import type { DataMoveStep } from '../scripts/move-script.ts';
 import { LockRefusedError, MachineAbsentError } from './host.ts';
 import type { CopyOptions } from './host.ts';

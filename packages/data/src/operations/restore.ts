@@ -3,7 +3,7 @@ import type { OriginalData } from '@muster/core/model/data-operation';
 import { CommandFailedError } from '@muster/core/runtime/command-errors';
 import { messageOf } from '@muster/core/runtime/errors';
 import { escapeControls } from '@muster/core/text/printable';
-import type { DataRestorePlanBody } from '@muster/protocol';
+import type { DataRestorePlanBody } from '@muster/protocol/bodies';
 import type { DataRestoreStep } from '../scripts/restore-script.ts';
 import { StartFailedError } from './host.ts';
 import { DataProcedure, linesOf } from './procedure.ts';

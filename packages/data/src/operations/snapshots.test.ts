@@ -1,4 +1,4 @@
-import type { DataRestorePlanBody } from '@muster/protocol';
+import type { DataRestorePlanBody } from '@muster/protocol/bodies';
 import { chooseSnapshot, matchSnapshot, parseSnapshots, summarizeSnapshots } from './snapshots.ts';
 
 const tags = ['series=1', 'method=dump', 'kib=2'];

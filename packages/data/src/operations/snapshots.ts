@@ -5,7 +5,7 @@ import type { DiskImage } from '@muster/core/options/disk-max';
 import { isOwnHistory } from '@muster/core/recovery/restore';
 import { CommandFailedError } from '@muster/core/runtime/command-errors';
 import { escapeControls } from '@muster/core/text/printable';
-import type { DataRestorePlanBody } from '@muster/protocol';
+import type { DataRestorePlanBody } from '@muster/protocol/bodies';
 
 /** A complete snapshot in a unit's repository. */
 export interface DataSnapshot {

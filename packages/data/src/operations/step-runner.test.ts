@@ -1,5 +1,5 @@
 import { PassThrough } from 'node:stream';
-import type { RemoteRun } from '@muster/client';
+import type { RemoteRun } from '@muster/client/remote-run';
 import { ContactLostError, MachineAbsentError } from './host.ts';
 import { DataStepRunner } from './step-runner.ts';
 

@@ -1,9 +1,9 @@
-import type { RemoteRun } from '@muster/client';
+import type { RemoteRun } from '@muster/client/remote-run';
 import type { ExecRequest } from '@muster/core/interfaces/exec';
 import { CommandFailedError } from '@muster/core/runtime/command-errors';
 import { abortable, linkSignals } from '@muster/core/runtime/signals';
 import { escapeControls } from '@muster/core/text/printable';
-import type { ExecTargetBody } from '@muster/protocol';
+import type { ExecTargetBody } from '@muster/protocol/bodies';
 import { dataMoveScript } from '../scripts/move-script.ts';
 import { dataRestoreScript } from '../scripts/restore-script.ts';
 import { ContactLostError, LockRefusedError, StepKilledError } from './host.ts';

@@ -1,7 +1,7 @@
 import { quote } from '@muster/lab/cluster';
 import type { Cluster } from '@muster/lab/cluster';
 import { waitFor } from '@muster/lab/lab';
-import type { UnitWriteRequest } from '@muster/protocol';
+import type { UnitWriteRequest } from '@muster/protocol/bodies';
 import { machinesOf } from './shape.ts';
 
 const firstPort = 10_000;

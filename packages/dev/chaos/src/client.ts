@@ -1,7 +1,8 @@
-import { ApiError, createApiClient } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import { createApiClient } from '@muster/client/client';
+import type { ApiClient } from '@muster/client/client';
 import type { Cluster } from '@muster/lab/cluster';
-import type { UnitWriteRequest } from '@muster/protocol';
+import type { UnitWriteRequest } from '@muster/protocol/bodies';
 import { monotonicMs } from './evidence.ts';
 import type { Request, RequestContent } from './evidence.ts';
 import type { Clients, TimedRequest } from './plan-requests.ts';

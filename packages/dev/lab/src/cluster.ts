@@ -1,6 +1,6 @@
-import { createApiClient } from '@muster/client';
-import type { ApiClient } from '@muster/client';
-import type { UnitWriteRequest, UnitStateBody, AwaitedUnitState } from '@muster/protocol';
+import { createApiClient } from '@muster/client/client';
+import type { ApiClient } from '@muster/client/client';
+import type { UnitWriteRequest, UnitStateBody, AwaitedUnitState } from '@muster/protocol/bodies';
 import { Lab, waitFor } from './lab.ts';
 import type { LabStatus, MachineIdentity, Probed, UpOptions } from './lab.ts';
 import { probeSettled } from './settled.ts';

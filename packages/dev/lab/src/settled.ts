@@ -1,4 +1,4 @@
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { fetchMetrics } from './prometheus.ts';
 import type { MachineIdentity, Probed } from './lab.ts';
 

@@ -5,7 +5,7 @@ import { writeCordon, requestDrain } from '@muster/control/machines/write-mainte
 import { requestReboot } from '@muster/control/updates/write-reboot';
 import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
 import type { Clock } from '@muster/core/runtime/clock';
-import { createExplainer } from '@muster/scheduler';
+import { createExplainer } from '@muster/scheduler/explain/explainer';
 import type { Operation } from './plan.ts';
 
 /** Requests about machines, and for moves of units. */

@@ -2,7 +2,7 @@ import { requestUnitMove } from '@muster/control/machines/move-unit';
 import { writeCordon } from '@muster/control/machines/write-maintenance';
 import { writeUnits } from '@muster/control/units/write-units';
 import { requestReboot } from '@muster/control/updates/write-reboot';
-import { createExplainer } from '@muster/scheduler';
+import { createExplainer } from '@muster/scheduler/explain/explainer';
 import { FakeTraffic } from './in-memory/fake-traffic.ts';
 import { PackageCluster } from './in-memory/package-cluster.ts';
 import { Random } from './random.ts';

@@ -1,5 +1,5 @@
 import type { VirtualClock } from '@muster/core/testing/virtual-clock';
-import type { MemoryStore } from '@muster/registry';
+import type { MemoryStore } from '@muster/registry/memory/memory-store';
 import type { Programs } from './changes/programs.ts';
 import type { Checker } from './checks/checker.ts';
 import type { DownUnits } from './checks/down-units.ts';

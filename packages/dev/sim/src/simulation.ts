@@ -1,5 +1,6 @@
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import { eventKey, MemoryStore } from '@muster/registry';
+import { MemoryStore } from '@muster/registry/memory/memory-store';
+import { eventKey } from '@muster/registry/store/store';
 import { ChangeCheckers } from './changes/change-checkers.ts';
 import { Directory } from './changes/directory.ts';
 import { followFailure } from './changes/follow-ups.ts';

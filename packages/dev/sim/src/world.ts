@@ -1,5 +1,5 @@
-import { eventKey } from '@muster/registry';
-import type { KeyEvent } from '@muster/registry';
+import { eventKey } from '@muster/registry/store/store';
+import type { KeyEvent } from '@muster/registry/store/store';
 import { ChangeRecords } from './changes/change-records.ts';
 import { MoveRecords } from './move-records.ts';
 import type { Repertoire, Spec } from './specs.ts';

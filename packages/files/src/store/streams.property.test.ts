@@ -8,7 +8,7 @@ import type { Manifest } from '@muster/core/files/manifest';
 import { selectedFiles, buildSelection } from '@muster/core/files/selection';
 import type { BundleStore } from '@muster/core/interfaces/bundle-store';
 import { InvalidInputError } from '@muster/core/runtime/errors';
-import { gzipFileStream } from '../index.ts';
+import { gzipFileStream } from '../stream/pack.ts';
 import { add, chunksOf, collect, digestAt, never, noise } from '../testing/test-store.ts';
 import { bundleOf, useStores } from '../testing/test-store.ts';
 import type { TestBundle } from '../testing/test-store.ts';

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 
 const imports = `import * as fs from 'node:fs';
-  import { openBundleStore } from '../index.ts';
+  import { openBundleStore } from '../store/bundle-store.ts';
   import { add, digestAt, never, noise, bundleOf } from './test-store.ts';
   const store = openBundleStore({ directory: process.argv[2], reserveBytes: () => 0, log: console });`;
 

@@ -8,7 +8,8 @@ import { selectedFiles } from '@muster/core/files/selection';
 import type { FileSelection } from '@muster/core/files/selection';
 import type { BundleContentStream, BundleStore } from '@muster/core/interfaces/bundle-store';
 import type { Log } from '@muster/core/runtime/log';
-import { openBundleStore, gzipFileStream } from '../index.ts';
+import { openBundleStore } from '../store/bundle-store.ts';
+import { gzipFileStream } from '../stream/pack.ts';
 
 /** Contents by path. A name that ends with `*` is executable, and a text `-> X` is a link. */
 export type Contents = Readonly<Record<string, string | Uint8Array>>;

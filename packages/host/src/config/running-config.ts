@@ -1,6 +1,6 @@
 import type { Clock } from '@muster/core/runtime/clock';
 import type { Log } from '@muster/core/runtime/log';
-import type { MachineSelfReport } from '@muster/registry';
+import type { MachineSelfReport } from '@muster/registry/presence/presence-record';
 import type { Config } from './config-model.ts';
 import type { Environment } from './config-sources.ts';
 

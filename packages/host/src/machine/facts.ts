@@ -2,7 +2,7 @@ import { hostname, machine, networkInterfaces } from 'node:os';
 import type { Machine } from '@muster/core/model/machine';
 import { quadletGeneratorPaths } from '@muster/core/quadlet/generator';
 import { version } from '@muster/core/runtime/version';
-import { podmanVersionReader } from '@muster/systemd';
+import { podmanVersionReader } from '@muster/systemd/podman/generator';
 import { readFileIfPresent } from '../state-files/atomic-file.ts';
 import { FactsError, readBootId } from './boot-id.ts';
 import { readHaproxyVersion } from './haproxy.ts';

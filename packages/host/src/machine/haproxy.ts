@@ -1,5 +1,5 @@
 import { stat } from 'node:fs/promises';
-import { runProgram } from '@muster/systemd';
+import { runProgram } from '@muster/systemd/programs/run-program';
 
 /** The directories in which systemd looks for a program, in its order. */
 const directories = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin'];

@@ -1,5 +1,5 @@
 import { MusterError } from '@muster/core/runtime/errors';
-import * as systemd from '@muster/systemd';
+import { runProgram } from '@muster/systemd/programs/run-program';
 
 class ProgramError extends MusterError {
   readonly code = 'program';
@@ -13,7 +13,7 @@ const timeoutMs = Infinity;
 
 /** Runs a program, and returns its trimmed output. @throws {ProgramError} if it fails */
 export async function runProgramOrThrow(...command: readonly string[]): Promise<string> {
-  const { status, stdout, stderr, errorCode } = await systemd.runProgram(command, { timeoutMs });
+  const { status, stdout, stderr, errorCode } = await runProgram(command, { timeoutMs });
   if (status === 0) return stdout.trim();
   const line = command.join(' ');
   const why = errorCode === null ? `Command failed: ${line}\n` : `spawn ${command[0]} ${errorCode}`;

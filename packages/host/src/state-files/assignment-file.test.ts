@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Assignment } from '@muster/core/model/assignment';
 import type { Log } from '@muster/core/runtime/log';
-import { MemoryIdentityStore } from '@muster/registry';
+import { MemoryIdentityStore } from '@muster/registry/fake-registry';
 import { AssignmentFile } from './assignment-file.ts';
 import type { AssignmentFileOwner } from './assignment-file.ts';
 import { DuplicateIdMarkerFile } from './duplicate-machine-file.ts';

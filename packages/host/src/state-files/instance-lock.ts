@@ -1,7 +1,7 @@
 import { closeSync, existsSync, ftruncateSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { MusterError, succeeds } from '@muster/core/runtime/errors';
-import { runProgram } from '@muster/systemd';
+import { runProgram } from '@muster/systemd/programs/run-program';
 import { errorCode } from '../runtime/error-code.ts';
 
 /** Another musterd uses the same directory. */

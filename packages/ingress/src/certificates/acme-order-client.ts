@@ -1,11 +1,11 @@
-import { httpRequestOnce } from '@muster/client';
-import type { HttpResponse } from '@muster/client';
+import { httpRequestOnce } from '@muster/client/exchange';
+import type { HttpResponse } from '@muster/client/exchange';
 import { acmeAccountCredential, acmeRootCredential } from '@muster/core/model/credential';
 import { parseExternalAccount } from '@muster/core/routes/external-account';
 import { backoffMs } from '@muster/core/runtime/backoff';
 import type { Clock } from '@muster/core/runtime/clock';
 import { messageOf } from '@muster/core/runtime/errors';
-import { errorCode } from '@muster/host';
+import { errorCode } from '@muster/host/runtime/error-code';
 import { signAccountBinding, signAcmeRequest } from './account-key.ts';
 import { errorFromResponse, parseAcmeResponse, parseRetryAfter } from './acme-responses.ts';
 import { AcmeError } from './issuers.ts';

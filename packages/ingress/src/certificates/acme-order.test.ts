@@ -4,14 +4,10 @@ import type { Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import type { CaKeyPair } from '@muster/core/model/access';
-import {
-  createKey,
-  createRouteCa,
-  issueDomainCertificate,
-  issueTemporaryRootCertificate,
-  publicKeyOf,
-  readSigningRequest,
-} from '@muster/trust';
+import { issueTemporaryRootCertificate } from '@muster/trust/certificates';
+import { createRouteCa, issueDomainCertificate } from '@muster/trust/host-certificates';
+import { createKey, publicKeyOf } from '@muster/trust/keys';
+import { readSigningRequest } from '@muster/trust/x509';
 import { orderCertificate } from './acme-order.ts';
 import type { AcmeOrderOptions } from './acme-order-client.ts';
 import { checkCertificateChain } from './check-chain.ts';

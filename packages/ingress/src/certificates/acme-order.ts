@@ -1,6 +1,7 @@
-import type { HttpResponse } from '@muster/client';
+import type { HttpResponse } from '@muster/client/exchange';
 import type { JsonFields } from '@muster/core/text/json-fields';
-import { createDomainCsr, createKey } from '@muster/trust';
+import { createDomainCsr } from '@muster/trust/host-certificates';
+import { createKey } from '@muster/trust/keys';
 import { acmeErrorText, hasNonNullField, parseAcmeResponse } from './acme-responses.ts';
 import { AcmeOrderClient, isAcmeProblem, locationHeaderOf } from './acme-order-client.ts';
 import type { AcmeOrderOptions } from './acme-order-client.ts';

@@ -1,4 +1,4 @@
-import type { HttpResponse } from '@muster/client';
+import type { HttpResponse } from '@muster/client/exchange';
 import { parseRecord } from '@muster/core/text/json-fields';
 import type { JsonFields } from '@muster/core/text/json-fields';
 import { AcmeError } from './issuers.ts';

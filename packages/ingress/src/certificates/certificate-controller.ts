@@ -11,7 +11,7 @@ import { warnOnce } from '@muster/core/runtime/log';
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import { linkSignals } from '@muster/core/runtime/signals';
-import { isPermissionDenied } from '@muster/registry';
+import { isPermissionDenied } from '@muster/registry/store/store';
 import { AcmeError } from './issuers.ts';
 import type { AcmeOrderRequest, CertificateIssuers, IssuedCertificate } from './issuers.ts';
 import {

@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto';
-import { httpRequestOnce } from '@muster/client';
+import { httpRequestOnce } from '@muster/client/exchange';
 import type { Clock } from '@muster/core/runtime/clock';
-import { createKey, createRouteCa, issueDomainCertificate, publicKeyOf } from '@muster/trust';
+import { createRouteCa, issueDomainCertificate } from '@muster/trust/host-certificates';
+import { createKey, publicKeyOf } from '@muster/trust/keys';
 import { accountThumbprint } from './account-key.ts';
 import { orderCertificate } from './acme-order.ts';
 import { checkCertificateChain } from './check-chain.ts';

@@ -2,9 +2,10 @@
 import { X509Certificate } from 'node:crypto';
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
-import { MemoryIdentityStore, openRegistry } from '@muster/registry';
-import { startEtcd } from '@muster/registry/testing';
-import { noUserManagerReason, startUserManager } from '@muster/systemd/testing';
+import { MemoryIdentityStore } from '@muster/registry/fake-registry';
+import { openRegistry } from '@muster/registry/registry';
+import { startEtcd } from '@muster/registry/testing/etcd';
+import { noUserManagerReason, startUserManager } from '@muster/systemd/testing/user-manager';
 import { hashOf, recordingLog } from '../../../registry/src/testing/fixture.ts';
 import { createClock } from '../../../host/src/runtime/clock.ts';
 import { TestDaemon } from '../../../daemon/src/testing/test-daemon.ts';

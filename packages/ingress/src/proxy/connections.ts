@@ -1,5 +1,5 @@
 import { endianness } from 'node:os';
-import { readFileIfPresent } from '@muster/host';
+import { readFileIfPresent } from '@muster/host/state-files/atomic-file';
 import { backendServerName } from '../haproxy/tables.ts';
 import type { Endpoint } from '../haproxy/tables.ts';
 

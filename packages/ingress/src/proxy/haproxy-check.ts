@@ -1,5 +1,5 @@
 import { proxyCredentialPrefixes } from '@muster/core/model/credential';
-import { runProgram } from '@muster/systemd';
+import { runProgram } from '@muster/systemd/programs/run-program';
 import type { ProxyCredential, StaticProxyConfig } from '../haproxy/config-file.ts';
 import { listenersOfOtherUsers } from './connections.ts';
 

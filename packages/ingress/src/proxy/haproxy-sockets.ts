@@ -1,7 +1,7 @@
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import type { Clock } from '@muster/core/runtime/clock';
-import { errorCode } from '@muster/host';
+import { errorCode } from '@muster/host/runtime/error-code';
 import { formatHaproxyCommand, haproxyStateQuery, parseHaproxyState } from '../haproxy/commands.ts';
 import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
 import { countersQuery, parseCounters } from '../haproxy/counters.ts';

@@ -9,7 +9,8 @@ import type { Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createKey, createRouteCa, issueDomainCertificate, publicKeyOf } from '@muster/trust';
+import { createRouteCa, issueDomainCertificate } from '@muster/trust/host-certificates';
+import { createKey, publicKeyOf } from '@muster/trust/keys';
 import { IngressMachine, haproxies } from '../testing/ingress-machine.ts';
 import type { ProxyRecords } from '../testing/proxy-records.ts';
 

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { FetchCredentialValue, LocalProxyUnitState } from '@muster/agent';
+import type { FetchCredentialValue } from '@muster/agent/credentials/local-credentials';
+import type { LocalProxyUnitState } from '@muster/agent/prepare/proxy';
 import type { AgentRegistry } from '@muster/core/interfaces/agent-registry';
 import type { WatchedRecords, RecordCacheSnapshot } from '@muster/core/interfaces/discovery';
 import type { ProxyRegistry } from '@muster/core/interfaces/proxy-registry';

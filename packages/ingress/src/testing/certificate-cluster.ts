@@ -4,9 +4,12 @@ import type { Machine } from '@muster/core/model/machine';
 import type { AcmeOrderRetryState, RouteCertificate } from '@muster/core/model/route';
 import { linkSignals } from '@muster/core/runtime/signals';
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import { MemoryIdentityStore, MemoryStore, openRegistryOn } from '@muster/registry';
-import type { Registry, Store } from '@muster/registry';
-import { sha256 } from '@muster/trust';
+import { MemoryIdentityStore } from '@muster/registry/fake-registry';
+import { MemoryStore } from '@muster/registry/memory/memory-store';
+import { openRegistryOn } from '@muster/registry/registry';
+import type { Registry } from '@muster/registry/registry';
+import type { Store } from '@muster/registry/store/store';
+import { sha256 } from '@muster/trust/keys';
 import { CertificateController } from '../certificates/certificate-controller.ts';
 import type { IssuedCertificate, CertificateIssuers } from '../certificates/issuers.ts';
 

@@ -1,4 +1,4 @@
-import type { Server } from '@muster/registry';
+import type { Server } from '@muster/registry/members/roster';
 import { serviceUrl } from '../../../host/src/config/membership.ts';
 import { etcdMemberOfMachine, rosterWithAddress } from './record-address.ts';
 

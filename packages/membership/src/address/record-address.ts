@@ -1,9 +1,13 @@
 import { readFile } from 'node:fs/promises';
 import type { Identity } from '@muster/core/model/access';
-import { tlsPaths, serviceUrl } from '@muster/host';
-import type { RaftMember, Roster, Server } from '@muster/registry';
-import { findEtcdMember, saveCertificates } from '@muster/servers';
-import { issueCertificates, publicKeyOf, readAuthorities } from '@muster/trust';
+import { tlsPaths, serviceUrl } from '@muster/host/config/membership';
+import type { RaftMember } from '@muster/registry/members/raft-members';
+import type { Roster, Server } from '@muster/registry/members/roster';
+import { saveCertificates } from '@muster/servers/members/own-certificates';
+import { findEtcdMember } from '@muster/servers/members/plan-members';
+import { issueCertificates } from '@muster/trust/certificates';
+import { publicKeyOf } from '@muster/trust/keys';
+import { readAuthorities } from '@muster/trust/tokens';
 import type { EtcdConnection } from '../setup/connection.ts';
 import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';

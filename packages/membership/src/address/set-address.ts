@@ -1,34 +1,21 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
 import type { SetAddressRequest } from '@muster/core/interfaces/setup';
 import { forEachLimited } from '@muster/core/runtime/concurrency';
 import { realTimer, withTimeout } from '@muster/core/runtime/timeout';
-import {
-  sourceAddressFor,
-  isOwnAddress,
-  ports,
-  readApiTls,
-  systemctl,
-  tlsPaths,
-  serviceUrl,
-  writeMembership,
-} from '@muster/host';
-import type { Membership } from '@muster/host';
-import {
-  etcdService,
-  checkCertificateExpiry,
-  LocalEtcd,
-  stepDownMarkerFile,
-  steppedDownMessage,
-  createRestoreNotice,
-  fetchEtcdReport,
-  fetchEtcdReports,
-  lastKnownAddresses,
-  MachineAddressFile,
-  maxConcurrentCalls,
-  sendRestoreNotice,
-} from '@muster/servers';
-import { machineDnsName } from '@muster/trust';
+import { ports, tlsPaths, serviceUrl } from '@muster/host/config/membership';
+import type { Membership } from '@muster/host/config/membership';
+import { sourceAddressFor, isOwnAddress } from '@muster/host/config/own-address';
+import { readApiTls } from '@muster/host/config/tls-files';
+import { systemctl } from '@muster/host/runtime/run-program';
+import { writeMembership } from '@muster/host/state-files/membership-file';
+import { etcdService, LocalEtcd } from '@muster/servers/members/local-etcd';
+import { checkCertificateExpiry } from '@muster/servers/members/own-certificates';
+import { fetchEtcdReport, fetchEtcdReports, maxConcurrentCalls, sendRestoreNotice } from '@muster/servers/notices/ask-machines';
+import { lastKnownAddresses, MachineAddressFile } from '@muster/servers/notices/known-machines';
+import { stepDownMarkerFile, steppedDownMessage } from '@muster/servers/notices/notice-files';
+import { createRestoreNotice } from '@muster/servers/notices/server-rounds';
+import { machineDnsName } from '@muster/trust/names';
 import { checkPortIsFree, configuredAddress, defaultAddress } from '../setup/checks.ts';
 import { connectToEtcd } from '../setup/connection.ts';
 import type { EtcdConnection } from '../setup/connection.ts';

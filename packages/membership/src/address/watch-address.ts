@@ -1,11 +1,7 @@
 import type { ClockAndLog } from '@muster/core/runtime/log';
-import type { Membership } from '@muster/host';
-import {
-  isOwnAddress,
-  lostAddressMessage,
-  currentListenAddress,
-  readMachineAddress,
-} from '@muster/host';
+import type { Membership } from '@muster/host/config/membership';
+import { isOwnAddress, lostAddressMessage, currentListenAddress } from '@muster/host/config/own-address';
+import { readMachineAddress } from '@muster/host/machine/facts';
 
 interface AddressWatch extends ClockAndLog {
   /** The address with which the machine has joined. */

@@ -1,11 +1,15 @@
-import { ApiError, createApiClient, urlOfAddress } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import { createApiClient } from '@muster/client/client';
+import { urlOfAddress } from '@muster/client/join-cluster';
 import { projectMachineMismatch } from '@muster/core/confinement/machines';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { metadataMismatch } from '@muster/core/options/metadata-expression';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
-import { readApiTls, roleMetadataKey, tlsPaths } from '@muster/host';
-import type { Membership } from '@muster/host';
-import { serverName, splitJoinToken } from '@muster/trust';
+import { roleMetadataKey, tlsPaths } from '@muster/host/config/membership';
+import type { Membership } from '@muster/host/config/membership';
+import { readApiTls } from '@muster/host/config/tls-files';
+import { serverName } from '@muster/trust/names';
+import { splitJoinToken } from '@muster/trust/tokens';
 import { connectToEtcd } from '../setup/connection.ts';
 import type { Setup } from '../setup/setup.ts';
 

@@ -1,9 +1,12 @@
 import { readFile, rm } from 'node:fs/promises';
-import { EtcdIdentityFile, tlsPaths, writeFileAtomically } from '@muster/host';
-import type { IssuedCertificates } from '@muster/protocol';
-import { lastActedOnRevision } from '@muster/registry';
-import { ensureMachineKey, LocalEtcd, saveCertificates } from '@muster/servers';
-import { caFingerprintOf } from '@muster/trust';
+import { tlsPaths } from '@muster/host/config/membership';
+import { writeFileAtomically } from '@muster/host/state-files/atomic-file';
+import { EtcdIdentityFile } from '@muster/host/state-files/store-identity-file';
+import type { IssuedCertificates } from '@muster/protocol/bodies';
+import { lastActedOnRevision } from '@muster/registry/view/store-identity';
+import { LocalEtcd } from '@muster/servers/members/local-etcd';
+import { ensureMachineKey, saveCertificates } from '@muster/servers/members/own-certificates';
+import { caFingerprintOf } from '@muster/trust/keys';
 import { stopMusterd } from '../setup/services.ts';
 import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';

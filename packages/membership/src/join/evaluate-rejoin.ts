@@ -1,6 +1,6 @@
 import type { Revision } from '@muster/core/model/unit';
 import type { RestoreIdentity } from '@muster/core/recovery/notice';
-import { staleServerDataMessage } from '@muster/servers';
+import { staleServerDataMessage } from '@muster/servers/members/machine-hooks';
 
 /** The facts that decide whether a machine may switch to another store of its cluster. */
 export interface RejoinDecisionInput {

@@ -1,34 +1,22 @@
 import { lookup } from 'node:dns/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import {
-  ApiError,
-  joinCluster,
-  UnreachableError,
-  urlOfAddress,
-  WrongClusterError,
-} from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import { UnreachableError } from '@muster/client/endpoint';
+import { joinCluster, urlOfAddress, WrongClusterError } from '@muster/client/join-cluster';
 import type { JoinRequest } from '@muster/core/interfaces/setup';
 import { isMachineRole } from '@muster/core/model/access';
 import { recordVersion } from '@muster/core/model/releases';
 import { InvalidInputError, messageOf } from '@muster/core/runtime/errors';
-import {
-  sourceAddressFor,
-  certificateHostOfUrl,
-  isEtcdLocation,
-  isOwnAddress,
-  ports,
-  writeMembership,
-} from '@muster/host';
-import type { Membership } from '@muster/host';
-import { openFirewallHost, openTunnelHost } from '@muster/network';
-import {
-  checkCertificateExpiry,
-  findEtcdMember,
-  maxVoters,
-  ensureMachineKey,
-  saveCertificates,
-} from '@muster/servers';
-import { splitJoinToken } from '@muster/trust';
+import { isEtcdLocation, ports } from '@muster/host/config/membership';
+import type { Membership } from '@muster/host/config/membership';
+import { sourceAddressFor, isOwnAddress } from '@muster/host/config/own-address';
+import { certificateHostOfUrl } from '@muster/host/machine/advertised-url';
+import { writeMembership } from '@muster/host/state-files/membership-file';
+import { openTunnelHost } from '@muster/network/encryption/tunnel-host';
+import { openFirewallHost } from '@muster/network/firewall/firewall-host';
+import { checkCertificateExpiry, ensureMachineKey, saveCertificates } from '@muster/servers/members/own-certificates';
+import { findEtcdMember, maxVoters } from '@muster/servers/members/plan-members';
+import { splitJoinToken } from '@muster/trust/tokens';
 import {
   checkCanRunEtcd,
   checkPortIsFree,

@@ -1,32 +1,21 @@
 import { lookup } from 'node:dns/promises';
 import { isDeepStrictEqual } from 'node:util';
-import {
-  ApiError,
-  findServerAcceptingCertificate,
-  UnreachableError,
-  WrongClusterError,
-} from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import { UnreachableError } from '@muster/client/endpoint';
+import { findServerAcceptingCertificate, WrongClusterError } from '@muster/client/join-cluster';
 import type { JoinRequest } from '@muster/core/interfaces/setup';
 import { messageOf } from '@muster/core/runtime/errors';
-import {
-  sourceAddressFor,
-  certificateHostOfUrl,
-  isOwnAddress,
-  lostAddressMessage,
-  ports,
-  readApiTls,
-  tlsPaths,
-  writeMembership,
-} from '@muster/host';
-import type { Membership } from '@muster/host';
-import { isPermissionDenied } from '@muster/registry';
-import type { Roster, Server } from '@muster/registry';
-import {
-  addServerToRoster,
-  etcdEndpointAddresses,
-  findEtcdMember,
-  stepDownMarkerFile,
-} from '@muster/servers';
+import { ports, tlsPaths } from '@muster/host/config/membership';
+import type { Membership } from '@muster/host/config/membership';
+import { sourceAddressFor, isOwnAddress, lostAddressMessage } from '@muster/host/config/own-address';
+import { readApiTls } from '@muster/host/config/tls-files';
+import { certificateHostOfUrl } from '@muster/host/machine/advertised-url';
+import { writeMembership } from '@muster/host/state-files/membership-file';
+import type { Roster, Server } from '@muster/registry/members/roster';
+import { isPermissionDenied } from '@muster/registry/store/store';
+import { addServerToRoster } from '@muster/servers/members/add-server';
+import { etcdEndpointAddresses, findEtcdMember } from '@muster/servers/members/plan-members';
+import { stepDownMarkerFile } from '@muster/servers/notices/notice-files';
 import {
   changeMemberAddress,
   readOwnCertRecord,

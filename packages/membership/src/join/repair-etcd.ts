@@ -1,7 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { systemctl } from '@muster/host';
-import type { Membership } from '@muster/host';
-import { etcdService, findEtcdMember, LocalEtcd, stepDownMarkerFile } from '@muster/servers';
+import type { Membership } from '@muster/host/config/membership';
+import { systemctl } from '@muster/host/runtime/run-program';
+import { etcdService, LocalEtcd } from '@muster/servers/members/local-etcd';
+import { findEtcdMember } from '@muster/servers/members/plan-members';
+import { stepDownMarkerFile } from '@muster/servers/notices/notice-files';
 import type { EtcdConnection } from '../setup/connection.ts';
 import { ownEtcdAddress } from '../setup/find-duplicate.ts';
 import { withMusterdStopped } from '../setup/services.ts';

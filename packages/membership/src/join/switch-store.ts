@@ -1,8 +1,11 @@
 import { isSameRestore } from '@muster/core/recovery/notice';
-import type { Membership } from '@muster/host';
-import { EtcdIdentityFile, writeMembership } from '@muster/host';
-import { lastActedOnRevision } from '@muster/registry';
-import { trustRestoredEtcd, LocalEtcd, stepDownMarkerFile } from '@muster/servers';
+import type { Membership } from '@muster/host/config/membership';
+import { writeMembership } from '@muster/host/state-files/membership-file';
+import { EtcdIdentityFile } from '@muster/host/state-files/store-identity-file';
+import { lastActedOnRevision } from '@muster/registry/view/store-identity';
+import { LocalEtcd } from '@muster/servers/members/local-etcd';
+import { trustRestoredEtcd } from '@muster/servers/notices/accept-restored-store';
+import { stepDownMarkerFile } from '@muster/servers/notices/notice-files';
 import { etcdMemberOfMachine } from '../address/record-address.ts';
 import { connectToEtcd, catchUntrustedStore } from '../setup/connection.ts';
 import type { EtcdConnection } from '../setup/connection.ts';

@@ -3,7 +3,7 @@ import type { Identity } from '@muster/core/model/access';
 import type { Origin } from '@muster/core/model/unit';
 import type { Revocation } from '@muster/core/recovery/notice';
 import type { RestoredRevocations } from '@muster/core/recovery/restore';
-import type { VerifiedEtcdReport } from '@muster/servers';
+import type { VerifiedEtcdReport } from '@muster/servers/notices/ask-machines';
 import { SetupError } from '../setup/setup.ts';
 
 export interface RevocationSources {

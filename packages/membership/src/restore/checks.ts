@@ -1,20 +1,18 @@
 import { lstat, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { UnpackedBackup } from '@muster/cluster-backup';
+import type { UnpackedBackup } from '@muster/cluster-backup/unpack';
 import { InvalidInputError } from '@muster/core/runtime/errors';
 import { manualPage } from '@muster/core/runtime/manual';
 import { decodeLeniently } from '@muster/core/text/decode-text';
-import {
-  errorCode,
-  EtcdIdentityFile,
-  currentListenAddress,
-  readFileIfPresent,
-  tlsPaths,
-} from '@muster/host';
-import type { Membership } from '@muster/host';
-import type { BackupClusterInfo } from '@muster/registry';
-import { LocalEtcd } from '@muster/servers';
-import { caFingerprintOf } from '@muster/trust';
+import { tlsPaths } from '@muster/host/config/membership';
+import type { Membership } from '@muster/host/config/membership';
+import { currentListenAddress } from '@muster/host/config/own-address';
+import { errorCode } from '@muster/host/runtime/error-code';
+import { readFileIfPresent } from '@muster/host/state-files/atomic-file';
+import { EtcdIdentityFile } from '@muster/host/state-files/store-identity-file';
+import type { BackupClusterInfo } from '@muster/registry/members/restored-data';
+import { LocalEtcd } from '@muster/servers/members/local-etcd';
+import { caFingerprintOf } from '@muster/trust/keys';
 import {
   checkCanRunEtcd,
   checkPortIsFree,

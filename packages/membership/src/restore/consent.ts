@@ -1,7 +1,7 @@
-import type { UnpackedBackup } from '@muster/cluster-backup';
+import type { UnpackedBackup } from '@muster/cluster-backup/unpack';
 import type { MachineInBackup, RestoredRevocations } from '@muster/core/recovery/restore';
-import { listStoredBundles } from '@muster/provision';
-import { LocalEtcd } from '@muster/servers';
+import { listStoredBundles } from '@muster/provision/files/store-files';
+import { LocalEtcd } from '@muster/servers/members/local-etcd';
 import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
 import {

@@ -1,9 +1,9 @@
-import type { UnpackedBackup } from '@muster/cluster-backup';
+import type { UnpackedBackup } from '@muster/cluster-backup/unpack';
 import { isMachineRole } from '@muster/core/model/access';
 import { describeRevocations } from '@muster/core/recovery/restore';
 import type { MachineInBackup, RestoredRevocations } from '@muster/core/recovery/restore';
 import { formatBytes, pluralize } from '@muster/core/text/quantities';
-import type { BackupClusterInfo } from '@muster/registry';
+import type { BackupClusterInfo } from '@muster/registry/members/restored-data';
 
 const units = [
   ['day', 86_400_000],

@@ -1,7 +1,7 @@
 import type { Revision } from '@muster/core/model/unit';
 import type { Restore } from '@muster/core/recovery/restore';
 import { isDatabaseFull } from '@muster/core/recovery/server-health';
-import type { VerifiedEtcdReport } from '@muster/servers';
+import type { VerifiedEtcdReport } from '@muster/servers/notices/ask-machines';
 
 export type SurveyedStoreReport = Omit<VerifiedEtcdReport, 'notice' | 'health' | 'cluster'>;
 

@@ -4,18 +4,17 @@ import type { Authorities, Identity } from '@muster/core/model/access';
 import type { Origin } from '@muster/core/model/unit';
 import type { RestoreNotice } from '@muster/core/recovery/notice';
 import type { Restore } from '@muster/core/recovery/restore';
-import { readFileIfPresent, tlsPaths } from '@muster/host';
-import type { BackupClusterInfo } from '@muster/registry';
-import { findAuthority, LocalEtcd, oldCaNoticeFile, signRestoreNotice } from '@muster/servers';
-import type { RestoreNoticeWithCertificate } from '@muster/servers';
-import {
-  caFingerprintOf,
-  createAuthorities,
-  createKey,
-  etcdUserOf,
-  issueCertificates,
-  publicKeyOf,
-} from '@muster/trust';
+import { tlsPaths } from '@muster/host/config/membership';
+import { readFileIfPresent } from '@muster/host/state-files/atomic-file';
+import type { BackupClusterInfo } from '@muster/registry/members/restored-data';
+import { LocalEtcd } from '@muster/servers/members/local-etcd';
+import { findAuthority } from '@muster/servers/members/renew-certificates';
+import { oldCaNoticeFile } from '@muster/servers/notices/old-ca-notices';
+import type { RestoreNoticeWithCertificate } from '@muster/servers/notices/old-ca-notices';
+import { signRestoreNotice } from '@muster/servers/notices/signed-notice';
+import { createAuthorities, issueCertificates } from '@muster/trust/certificates';
+import { caFingerprintOf, createKey, publicKeyOf } from '@muster/trust/keys';
+import { etcdUserOf } from '@muster/trust/names';
 import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';
 import type { PreRestoreSurvey } from './evaluate-restore.ts';

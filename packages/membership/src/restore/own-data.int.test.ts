@@ -2,8 +2,8 @@
 import { mkdir, mkdtemp, open, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { openEtcdAdmin } from '@muster/registry';
-import type { EtcdAdmin } from '@muster/registry';
+import { openEtcdAdmin } from '@muster/registry/members/etcd-admin';
+import type { EtcdAdmin } from '@muster/registry/members/etcd-admin';
 import { put } from '../../../registry/src/store/store.ts';
 import { freePort } from '../../../registry/src/testing/etcd.ts';
 import { packagedEtcd } from '../../../registry/src/testing/packaged-etcd.ts';

@@ -4,9 +4,9 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '@muster/core/runtime/errors';
-import type { EtcdOptions } from '@muster/registry';
-import { startProgram } from '@muster/systemd';
-import { issueTemporaryRootCertificate } from '@muster/trust';
+import type { EtcdOptions } from '@muster/registry/etcd/etcd-store';
+import { startProgram } from '@muster/systemd/programs/run-program';
+import { issueTemporaryRootCertificate } from '@muster/trust/certificates';
 import { SetupError } from '../setup/setup.ts';
 
 /** The work directory and the etcd program of a restore. Staging changes no file elsewhere. */

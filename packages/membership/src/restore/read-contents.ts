@@ -1,4 +1,4 @@
-import type { UnpackedBackup } from '@muster/cluster-backup';
+import type { UnpackedBackup } from '@muster/cluster-backup/unpack';
 import { unitsInBackup } from '@muster/core/acceptance/backup-contents';
 import type { BackupContents } from '@muster/core/acceptance/backup-contents';
 import type { RestoreRequest } from '@muster/core/interfaces/setup';

@@ -1,6 +1,6 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { proxyCredentialPrefixes } from '@muster/core/model/credential';
-import type { Membership } from '@muster/host';
+import type { Membership } from '@muster/host/config/membership';
 import { connectToEtcd } from '../setup/connection.ts';
 import type { Setup } from '../setup/setup.ts';
 import { formatHostnames } from './describe.ts';

@@ -3,8 +3,8 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { RestoreRequest } from '@muster/core/interfaces/setup';
-import { pendingRestorePath, tlsPaths } from '@muster/host';
-import { createAuthorities } from '@muster/trust';
+import { pendingRestorePath, tlsPaths } from '@muster/host/config/membership';
+import { createAuthorities } from '@muster/trust/certificates';
 import { newKey, writeBackup } from '../../../cluster-backup/src/testing/write-backup.ts';
 import { bundleScript } from '../../../host/src/testing/test-process.ts';
 import type { Setup } from '../setup/setup.ts';

@@ -3,20 +3,16 @@ import { createHash } from 'node:crypto';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { unpackBackup } from '@muster/cluster-backup';
+import { unpackBackup } from '@muster/cluster-backup/unpack';
 import { unitsInBackup } from '@muster/core/acceptance/backup-contents';
 import type { Authorities, Identity } from '@muster/core/model/access';
-import { openEtcdAdmin, RestoredEtcdEditor } from '@muster/registry';
-import type { EtcdAdmin } from '@muster/registry';
-import { oldCaNoticeFile } from '@muster/servers';
-import {
-  createAuthorities,
-  createKey,
-  etcdUserOf,
-  firstServerIdentity,
-  issueCertificates,
-  publicKeyOf,
-} from '@muster/trust';
+import { openEtcdAdmin } from '@muster/registry/members/etcd-admin';
+import type { EtcdAdmin } from '@muster/registry/members/etcd-admin';
+import { RestoredEtcdEditor } from '@muster/registry/members/restored-data';
+import { oldCaNoticeFile } from '@muster/servers/notices/old-ca-notices';
+import { createAuthorities, firstServerIdentity, issueCertificates } from '@muster/trust/certificates';
+import { createKey, publicKeyOf } from '@muster/trust/keys';
+import { etcdUserOf } from '@muster/trust/names';
 import { tlsPaths } from '../../../host/src/config/membership.ts';
 import { encodeIdentity } from '../../../registry/src/records/access-codec.ts';
 import {

@@ -1,10 +1,12 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { findProxyUnit } from '@muster/core/routes/proxy-unit';
 import { InvalidInputError } from '@muster/core/runtime/errors';
-import type { Membership } from '@muster/host';
-import { RestoredEtcdEditor } from '@muster/registry';
-import { LocalEtcd, trustRestoredEtcd } from '@muster/servers';
-import { createAuthorities, etcdUserOf } from '@muster/trust';
+import type { Membership } from '@muster/host/config/membership';
+import { RestoredEtcdEditor } from '@muster/registry/members/restored-data';
+import { LocalEtcd } from '@muster/servers/members/local-etcd';
+import { trustRestoredEtcd } from '@muster/servers/notices/accept-restored-store';
+import { createAuthorities } from '@muster/trust/certificates';
+import { etcdUserOf } from '@muster/trust/names';
 import { clusterIdOfLocalUnits } from '../setup/local-state.ts';
 import { SetupError } from '../setup/setup.ts';
 import type { Setup } from '../setup/setup.ts';

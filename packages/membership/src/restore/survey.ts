@@ -1,9 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { readApiTls, tlsPaths } from '@muster/host';
-import type { Membership } from '@muster/host';
-import { isPermissionDenied, openEtcdAdmin, RestoredEtcdEditor } from '@muster/registry';
-import type { EtcdAdmin } from '@muster/registry';
-import { fetchEtcdReports, readEtcdOptions, etcdLivenessWindowMs } from '@muster/servers';
+import { tlsPaths } from '@muster/host/config/membership';
+import type { Membership } from '@muster/host/config/membership';
+import { readApiTls } from '@muster/host/config/tls-files';
+import { openEtcdAdmin } from '@muster/registry/members/etcd-admin';
+import type { EtcdAdmin } from '@muster/registry/members/etcd-admin';
+import { RestoredEtcdEditor } from '@muster/registry/members/restored-data';
+import { isPermissionDenied } from '@muster/registry/store/store';
+import { readEtcdOptions } from '@muster/servers/members/etcd-options';
+import { fetchEtcdReports } from '@muster/servers/notices/ask-machines';
+import { etcdLivenessWindowMs } from '@muster/servers/notices/store-watch';
 import { interpretReport } from './evaluate-restore.ts';
 import type { PreRestoreSurvey, SurveyedStoreReport } from './evaluate-restore.ts';
 

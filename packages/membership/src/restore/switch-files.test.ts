@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { unpackBackup } from '@muster/cluster-backup';
+import { unpackBackup } from '@muster/cluster-backup/unpack';
 import { writeBackup } from '../../../cluster-backup/src/testing/write-backup.ts';
 import { bundleOf } from '../../../files/src/testing/test-store.ts';
 import { loadConfig } from '../../../host/src/config/config.ts';

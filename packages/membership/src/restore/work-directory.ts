@@ -2,12 +2,9 @@ import { renameSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
-import {
-  pendingRestorePath,
-  runProgramOrThrow,
-  syncDirectory,
-  writeFileAtomically,
-} from '@muster/host';
+import { pendingRestorePath } from '@muster/host/config/membership';
+import { runProgramOrThrow } from '@muster/host/runtime/run-program';
+import { syncDirectory, writeFileAtomically } from '@muster/host/state-files/atomic-file';
 
 const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 

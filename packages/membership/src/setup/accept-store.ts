@@ -1,19 +1,21 @@
 import { join } from 'node:path';
-import { wouldKeepAfterRestore } from '@muster/agent';
+import { wouldKeepAfterRestore } from '@muster/agent/decide/kept';
 import type { EtcdIdentityRecord, UnitCheckpoint } from '@muster/core/interfaces/local-state';
 import type { TrustRestoredEtcdRequest } from '@muster/core/interfaces/setup';
 import type { Assignment } from '@muster/core/model/assignment';
 import { fallbackOnError } from '@muster/core/runtime/errors';
-import { readEtcdTls, StateFileDamagedError, EtcdIdentityFile, systemctl } from '@muster/host';
-import {
-  readEtcdUnverified,
-  MemoryIdentityStore,
-  openEtcdAdmin,
-  openRegistryOn,
-} from '@muster/registry';
-import type { Store, UnverifiedStoreRead } from '@muster/registry';
-import { stepDownMarkerFile, steppedDownMessage } from '@muster/servers';
-import { FileCheckpointStore } from '@muster/systemd';
+import { readEtcdTls } from '@muster/host/config/tls-files';
+import { systemctl } from '@muster/host/runtime/run-program';
+import { StateFileDamagedError } from '@muster/host/state-files/state-file';
+import { EtcdIdentityFile } from '@muster/host/state-files/store-identity-file';
+import { MemoryIdentityStore } from '@muster/registry/fake-registry';
+import { openEtcdAdmin } from '@muster/registry/members/etcd-admin';
+import { openRegistryOn } from '@muster/registry/registry';
+import type { Store } from '@muster/registry/store/store';
+import { readEtcdUnverified } from '@muster/registry/view/peek-at-store';
+import type { UnverifiedStoreRead } from '@muster/registry/view/peek-at-store';
+import { stepDownMarkerFile, steppedDownMessage } from '@muster/servers/notices/notice-files';
+import { FileCheckpointStore } from '@muster/systemd/manager/checkpoint-store';
 import { catchUntrustedStore } from './connection.ts';
 import { localApiClient, musterdService } from './services.ts';
 import { SetupError, waitFor } from './setup.ts';

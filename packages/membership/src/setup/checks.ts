@@ -4,23 +4,15 @@ import { resolve } from 'node:path';
 import type { InitRequest } from '@muster/core/interfaces/setup';
 import { isPublicAddress, publicAddressWarning } from '@muster/core/model/firewall';
 import { InvalidInputError } from '@muster/core/runtime/errors';
-import {
-  etcdEndpointFormat,
-  errorCode,
-  hostAndPort,
-  isOwnAddress,
-  ports,
-  readMachineAddress,
-} from '@muster/host';
-import type { EtcdConnectionConfig } from '@muster/host';
-import { readOwnAddresses } from '@muster/network';
-import {
-  etcdService,
-  installedEtcdVersion,
-  LocalEtcd,
-  minorVersionOf,
-  testedEtcdMinor,
-} from '@muster/servers';
+import { etcdEndpointFormat } from '@muster/host/config/config-values';
+import { hostAndPort, ports } from '@muster/host/config/membership';
+import type { EtcdConnectionConfig } from '@muster/host/config/membership';
+import { isOwnAddress } from '@muster/host/config/own-address';
+import { readMachineAddress } from '@muster/host/machine/facts';
+import { errorCode } from '@muster/host/runtime/error-code';
+import { readOwnAddresses } from '@muster/network/firewall/firewall-host';
+import { installedEtcdVersion, minorVersionOf, testedEtcdMinor } from '@muster/servers/members/etcd-version';
+import { etcdService, LocalEtcd } from '@muster/servers/members/local-etcd';
 import { checkUnitIsLoadable } from './services.ts';
 import type { Setup } from './setup.ts';
 

@@ -1,10 +1,14 @@
 import type { EtcdIdentityRecord } from '@muster/core/interfaces/local-state';
 import { fallbackOnError, messageOf, StoreUntrustedError } from '@muster/core/runtime/errors';
-import type { EtcdLocation } from '@muster/host';
-import { MemoryIdentityStore, openEtcdAdmin, openRegistryOn } from '@muster/registry';
-import type { EtcdAdmin, Registry } from '@muster/registry';
-import { readEtcdOptions, requestEtcdAdmission } from '@muster/servers';
-import { serverName } from '@muster/trust';
+import type { EtcdLocation } from '@muster/host/config/membership';
+import { MemoryIdentityStore } from '@muster/registry/fake-registry';
+import { openEtcdAdmin } from '@muster/registry/members/etcd-admin';
+import type { EtcdAdmin } from '@muster/registry/members/etcd-admin';
+import { openRegistryOn } from '@muster/registry/registry';
+import type { Registry } from '@muster/registry/registry';
+import { requestEtcdAdmission } from '@muster/servers/members/etcd-admission';
+import { readEtcdOptions } from '@muster/servers/members/etcd-options';
+import { serverName } from '@muster/trust/names';
 import { SetupError } from './setup.ts';
 import type { Setup } from './setup.ts';
 

@@ -1,6 +1,7 @@
-import type { Membership } from '@muster/host';
-import { DuplicateIdMarkerFile, isOwnAddress } from '@muster/host';
-import { findEtcdMember } from '@muster/servers';
+import type { Membership } from '@muster/host/config/membership';
+import { isOwnAddress } from '@muster/host/config/own-address';
+import { DuplicateIdMarkerFile } from '@muster/host/state-files/duplicate-machine-file';
+import { findEtcdMember } from '@muster/servers/members/plan-members';
 import type { EtcdConnection } from './connection.ts';
 import type { Setup } from './setup.ts';
 

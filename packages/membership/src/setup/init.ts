@@ -4,17 +4,17 @@ import { isDeepStrictEqual } from 'node:util';
 import type { InitRequest } from '@muster/core/interfaces/setup';
 import type { Authorities } from '@muster/core/model/access';
 import { isJsonObject } from '@muster/core/text/json-fields';
-import { StateFile, serviceUrl, writeMembership } from '@muster/host';
-import type { EtcdConnectionConfig, Membership } from '@muster/host';
-import { foreignUnitsError, LocalEtcd, ensureMachineKey, saveCertificates } from '@muster/servers';
-import type { EtcdMemberConfig } from '@muster/servers';
-import {
-  createAuthorities,
-  createToken,
-  caFingerprintOf,
-  storeClusterAuthorities,
-  issueFirstServerCerts,
-} from '@muster/trust';
+import { serviceUrl } from '@muster/host/config/membership';
+import type { EtcdConnectionConfig, Membership } from '@muster/host/config/membership';
+import { writeMembership } from '@muster/host/state-files/membership-file';
+import { StateFile } from '@muster/host/state-files/state-file';
+import { LocalEtcd } from '@muster/servers/members/local-etcd';
+import type { EtcdMemberConfig } from '@muster/servers/members/local-etcd';
+import { foreignUnitsError } from '@muster/servers/members/machine-hooks';
+import { ensureMachineKey, saveCertificates } from '@muster/servers/members/own-certificates';
+import { createAuthorities, storeClusterAuthorities, issueFirstServerCerts } from '@muster/trust/certificates';
+import { caFingerprintOf } from '@muster/trust/keys';
+import { createToken } from '@muster/trust/tokens';
 import {
   checkCanRunEtcd,
   checkPortIsFree,

@@ -1,34 +1,27 @@
 import { existsSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { createApiClient, UnreachableError } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
+import { UnreachableError } from '@muster/client/endpoint';
 import type { LeaveRequest } from '@muster/core/interfaces/setup';
 import { serverInMaintenance } from '@muster/core/recovery/server-health';
 import { messageOf, StoreUnavailableError } from '@muster/core/runtime/errors';
-import {
-  isOwnAddress,
-  readApiTls,
-  runProgramOrThrow,
-  tlsPaths,
-  serviceUrl,
-  writeMembership,
-} from '@muster/host';
-import type { Membership } from '@muster/host';
-import {
-  removeNamesFromHostsFiles,
-  removeBundleStore,
-  bundleStoreDirectory,
-  listStoredBundles,
-} from '@muster/provision';
-import type { EtcdAdmin, Roster } from '@muster/registry';
-import { isPermissionDenied } from '@muster/registry';
-import {
-  deleteOrArchiveBackups,
-  findEtcdMember,
-  LocalEtcd,
-  readEtcdOptions,
-} from '@muster/servers';
-import { serverName } from '@muster/trust';
+import { tlsPaths, serviceUrl } from '@muster/host/config/membership';
+import type { Membership } from '@muster/host/config/membership';
+import { isOwnAddress } from '@muster/host/config/own-address';
+import { readApiTls } from '@muster/host/config/tls-files';
+import { runProgramOrThrow } from '@muster/host/runtime/run-program';
+import { writeMembership } from '@muster/host/state-files/membership-file';
+import { removeBundleStore, bundleStoreDirectory, listStoredBundles } from '@muster/provision/files/store-files';
+import { removeNamesFromHostsFiles } from '@muster/provision/names/write-names';
+import type { EtcdAdmin } from '@muster/registry/members/etcd-admin';
+import type { Roster } from '@muster/registry/members/roster';
+import { isPermissionDenied } from '@muster/registry/store/store';
+import { deleteOrArchiveBackups } from '@muster/servers/backups/backup-files';
+import { readEtcdOptions } from '@muster/servers/members/etcd-options';
+import { LocalEtcd } from '@muster/servers/members/local-etcd';
+import { findEtcdMember } from '@muster/servers/members/plan-members';
+import { serverName } from '@muster/trust/names';
 import { SetupError, waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
 import { askForAdmission, connectToEtcd } from './connection.ts';

@@ -1,11 +1,15 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { processActivityOf, isDown } from '@muster/core/status/activity';
-import { EtcdIdentityFile } from '@muster/host';
-import { LocalHaproxy } from '@muster/ingress';
-import { openFirewallHost, openIsolationFirewall, openTunnelHost } from '@muster/network';
-import { openCredentialFiles } from '@muster/provision';
-import { FileCheckpointStore, openSystemd, removeAllExecs } from '@muster/systemd';
+import { EtcdIdentityFile } from '@muster/host/state-files/store-identity-file';
+import { LocalHaproxy } from '@muster/ingress/proxy/local-haproxy';
+import { openTunnelHost } from '@muster/network/encryption/tunnel-host';
+import { openFirewallHost } from '@muster/network/firewall/firewall-host';
+import { openIsolationFirewall } from '@muster/network/isolation/nftables';
+import { openCredentialFiles } from '@muster/provision/credentials/credential-files';
+import { FileCheckpointStore } from '@muster/systemd/manager/checkpoint-store';
+import { openSystemd } from '@muster/systemd/manager/manager';
+import { removeAllExecs } from '@muster/systemd/runs/machine-runner';
 import { waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
 

@@ -1,27 +1,20 @@
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { join as joinPath } from 'node:path';
-import { ApiError, UnreachableError } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import { UnreachableError } from '@muster/client/endpoint';
 import type { SetupMessage, SetupRequest } from '@muster/core/interfaces/setup';
 import { InvalidInputError, messageOf, StoreUnavailableError } from '@muster/core/runtime/errors';
-import {
-  acquireInstanceLock,
-  AlreadyRunningError,
-  machineIdMismatchMessage,
-  ConfigError,
-  createClock,
-  leaveInProgressMessage,
-  loadConfigWithoutMembership,
-  loadSystemConfig,
-  prepareDirectories,
-  detectMachineInfo,
-  readMembership,
-  pendingRestorePath,
-  restoreInterruptedMessage,
-  systemctl,
-} from '@muster/host';
-import type { Config, Membership } from '@muster/host';
-import { createLog } from '@muster/telemetry';
+import { ConfigError, loadConfigWithoutMembership, loadSystemConfig } from '@muster/host/config/config';
+import type { Config } from '@muster/host/config/config-model';
+import { machineIdMismatchMessage, leaveInProgressMessage, readMembership, pendingRestorePath, restoreInterruptedMessage } from '@muster/host/config/membership';
+import type { Membership } from '@muster/host/config/membership';
+import { detectMachineInfo } from '@muster/host/machine/facts';
+import { createClock } from '@muster/host/runtime/clock';
+import { systemctl } from '@muster/host/runtime/run-program';
+import { prepareDirectories } from '@muster/host/state-files/directories';
+import { acquireInstanceLock, AlreadyRunningError } from '@muster/host/state-files/instance-lock';
+import { createLog } from '@muster/telemetry/log';
 import { assertNoUnmanagedMusterd, checkUnitIsLoadable, musterdService } from './services.ts';
 import { SetupError } from './setup.ts';
 import type { Setup } from './setup.ts';

@@ -1,19 +1,16 @@
 import { readFile } from 'node:fs/promises';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { createApiClient } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
+import type { ApiClient } from '@muster/client/client';
 import { messageOf } from '@muster/core/runtime/errors';
-import {
-  acquireInstanceLock,
-  AlreadyRunningError,
-  roleMetadataKey,
-  runProgramOrThrow,
-  systemctl,
-  systemdVersionFromMaps,
-} from '@muster/host';
-import type { Membership } from '@muster/host';
-import { etcdService, installedEtcdVersion, untestedEtcdWarning } from '@muster/servers';
+import { roleMetadataKey } from '@muster/host/config/membership';
+import type { Membership } from '@muster/host/config/membership';
+import { systemdVersionFromMaps } from '@muster/host/machine/sandbox-features';
+import { runProgramOrThrow, systemctl } from '@muster/host/runtime/run-program';
+import { acquireInstanceLock, AlreadyRunningError } from '@muster/host/state-files/instance-lock';
+import { installedEtcdVersion, untestedEtcdWarning } from '@muster/servers/members/etcd-version';
+import { etcdService } from '@muster/servers/members/local-etcd';
 import { SetupError, waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
 

@@ -1,9 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { UnreachableError } from '@muster/client';
+import { UnreachableError } from '@muster/client/endpoint';
 import type { Clock } from '@muster/core/runtime/clock';
 import { messageOf, MusterError } from '@muster/core/runtime/errors';
-import type { Config, DetectedMachineInfo, Membership } from '@muster/host';
-import type { DaemonLog } from '@muster/telemetry';
+import type { Config } from '@muster/host/config/config-model';
+import type { Membership } from '@muster/host/config/membership';
+import type { DetectedMachineInfo } from '@muster/host/machine/facts';
+import type { DaemonLog } from '@muster/telemetry/log';
 
 export class SetupError extends MusterError {
   readonly code = 'setup';

@@ -1,6 +1,7 @@
-import { describeFsError } from '@muster/project-files';
+import { describeFsError } from '@muster/project-files/disk/file-problem';
 import { Command, CommanderError } from 'commander';
-import { ApiError, BadEndpointError, UnreachableError } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import { BadEndpointError, UnreachableError } from '@muster/client/endpoint';
 import {
   exitStatus,
   ExitStatusError,

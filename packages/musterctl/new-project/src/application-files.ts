@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { messageOf } from '@muster/core/runtime/errors';
-import { describeFsError, quoteWord } from '@muster/project-files';
+import { quoteWord } from '@muster/project-files/compose/unit-builder';
+import { describeFsError } from '@muster/project-files/disk/file-problem';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { ScheduledJob } from './cron-line.ts';
 import type { DatabaseName, TemplateValues } from './stack-templates.ts';

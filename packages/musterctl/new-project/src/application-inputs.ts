@@ -1,7 +1,7 @@
 import { posix } from 'node:path';
 import { messageOf, tryOrNull } from '@muster/core/runtime/errors';
 import { escapeControls } from '@muster/core/text/printable';
-import type { FileSystemReader } from '@muster/project-files';
+import type { FileSystemReader } from '@muster/project-files/directory/file-tree';
 import { hasNpmToken } from '@muster/files/sources/content-checks';
 
 /** The file in `units` that says what `new` has made the units from. */

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { posix } from 'node:path';
-import { describeFsError } from '@muster/project-files';
+import { describeFsError } from '@muster/project-files/disk/file-problem';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { readIfPresent, readPackageJson } from './application-files.ts';

@@ -4,7 +4,7 @@ import { dockerfileNames } from '@muster/artifacts/compose/build-context';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { askForChoice } from '@muster/cli-base/output/confirm';
 import type { Terminal } from '@muster/cli-base/output/terminal';
-import { readEnabledUnits } from '@muster/project-files';
+import { readEnabledUnits } from '@muster/project-files/directory/read-enabled-units';
 import { readPackageJson } from './application-files.ts';
 import { dockerfileCommands, findDockerfile } from './find-dockerfile.ts';
 import { findNodeFramework, findPythonFramework } from './find-framework.ts';

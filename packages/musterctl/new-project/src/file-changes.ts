@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
-import { describeFsError } from '@muster/project-files';
+import { describeFsError } from '@muster/project-files/disk/file-problem';
 import { hasNpmToken } from '@muster/files/sources/content-checks';
 import { readIfPresent } from './application-files.ts';
 import { hunksBetween, linesOf, mergeLines } from './merge-lines.ts';

@@ -2,7 +2,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { posix } from 'node:path';
 import { dockerfileNames } from '@muster/artifacts/compose/build-context';
 import { tryOrNull } from '@muster/core/runtime/errors';
-import { argumentsOf, parseDockerfile } from '@muster/project-files';
+import { argumentsOf, parseDockerfile } from '@muster/project-files/dockerfile/parse-dockerfile';
 import { readIfPresent } from './application-files.ts';
 
 /** A Dockerfile in another folder, such as `backend`, belongs to an application of its own. */

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { manualPage } from '@muster/core/runtime/manual';
-import { describeFsError } from '@muster/project-files';
+import { describeFsError } from '@muster/project-files/disk/file-problem';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { readTemplateFolder, templateFileMode } from './stack-templates.ts';
 

@@ -2,7 +2,7 @@ import { hash } from 'node:crypto';
 import { posix } from 'node:path';
 import { messageOf, tryOrNull } from '@muster/core/runtime/errors';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
-import { diskFileReader } from '@muster/project-files';
+import { diskFileReader } from '@muster/project-files/directory/disk-tree';
 import { readIfPresent, readPackageJson } from './application-files.ts';
 import type { ApplicationRequest } from './application-files.ts';
 import {

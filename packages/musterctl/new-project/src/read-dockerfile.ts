@@ -1,5 +1,6 @@
 import { posix } from 'node:path';
-import { argumentsOf, parseDockerfile, quoteWord } from '@muster/project-files';
+import { quoteWord } from '@muster/project-files/compose/unit-builder';
+import { argumentsOf, parseDockerfile } from '@muster/project-files/dockerfile/parse-dockerfile';
 import { isForDevelopment } from './find-dockerfile.ts';
 
 /** Programs that read `$PORT` get this one, if their Dockerfile names none. */

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { Terminal } from '@muster/cli-base/output/terminal';
-import { writeFiles } from '@muster/project-files/testing';
+import { writeFiles } from '@muster/project-files/testing/write-files';
 import type { Choices } from './application-files.ts';
 import { readWantedNode } from './choose-node-pin.ts';
 import { readNodeBuild } from './read-node-build.ts';

@@ -6,7 +6,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { writeFiles } from '@muster/project-files/testing';
+import { writeFiles } from '@muster/project-files/testing/write-files';
 
 jest.setTimeout(600_000);
 

@@ -7,8 +7,8 @@ import { get } from 'node:http';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { text } from 'node:stream/consumers';
-import { writeFiles } from '@muster/project-files/testing';
-import type { Files } from '@muster/project-files/testing';
+import { writeFiles } from '@muster/project-files/testing/write-files';
+import type { Files } from '@muster/project-files/testing/write-files';
 import { fillTemplateText } from './stack-templates.ts';
 import type { TemplateValues } from './stack-templates.ts';
 

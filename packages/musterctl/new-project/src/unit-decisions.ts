@@ -5,8 +5,10 @@ import { quotedSettingsLine } from '@muster/core/projects/start-advice';
 import { isSystemdTrue, lastOption } from '@muster/core/unit-file/parser';
 import { reservedNameProblem } from '@muster/core/unit-file/reserved-names';
 import { parseUnitName, templateOrName } from '@muster/core/unit-file/unit-name';
-import { hasSection, unitsStartedAtBoot } from '@muster/project-files';
-import type { DirectoryUnit, EnabledUnits } from '@muster/project-files';
+import type { DirectoryUnit } from '@muster/project-files/directory/read-directory';
+import type { EnabledUnits } from '@muster/project-files/directory/read-enabled-units';
+import { unitsStartedAtBoot } from '@muster/project-files/directory/started-at-boot';
+import { hasSection } from '@muster/project-files/directory/who-starts';
 
 /** What becomes of a unit in an existing folder. */
 export interface UnitDecision {

@@ -1,14 +1,11 @@
 import { lstatSync, rmSync, writeFileSync } from 'node:fs';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { hasPlacementOption, togetherTargetName } from '@muster/core/options/implied-placement';
-import {
-  describeFsError,
-  DirectoryError,
-  formatProblem,
-  musterYamlFileName,
-  subdirectoriesWithUnits,
-} from '@muster/project-files';
-import type { EnabledUnits } from '@muster/project-files';
+import { musterYamlFileName } from '@muster/project-files/directory/file-names';
+import { DirectoryError, formatProblem } from '@muster/project-files/directory/problems';
+import type { EnabledUnits } from '@muster/project-files/directory/read-enabled-units';
+import { subdirectoriesWithUnits } from '@muster/project-files/directory/subdirectory-hint';
+import { describeFsError } from '@muster/project-files/disk/file-problem';
 import { decideUnitStates, findObstacles } from './unit-decisions.ts';
 import type { UnitDecision } from './unit-decisions.ts';
 

@@ -1,4 +1,5 @@
-import { resticScript, sftpScript } from '@muster/data';
+import { resticScript } from '@muster/data/scripts/restic-script';
+import { sftpScript } from '@muster/data/scripts/sftp-script';
 import aptScript from './apt.sh' with { type: 'text' };
 import changeScript from './change-host.sh' with { type: 'text' };
 import inspectScript from './inspect-host.sh' with { type: 'text' };

@@ -13,7 +13,7 @@ import { gzipSync } from 'node:zlib';
 import { Header } from 'tar/core/raw';
 import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { version } from '@muster/core/runtime/version';
-import { describeFsError } from '@muster/project-files';
+import { describeFsError } from '@muster/project-files/disk/file-problem';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import type { Host } from './ssh-host.ts';
 

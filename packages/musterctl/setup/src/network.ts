@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import { isPublicAddress } from '@muster/core/model/firewall';
 import { autoPortRange, secretPortRange } from '@muster/core/model/route';
 import { groupBy } from '@muster/core/runtime/group-by';
-import { apiPort } from '@muster/trust';
+import { apiPort } from '@muster/trust/names';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { addressCandidates, intactMembershipOf, isNewHost, refuse } from './plan.ts';
 import type { ClusterFacts, HostPlan } from './plan.ts';

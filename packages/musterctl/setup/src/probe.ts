@@ -1,5 +1,5 @@
 import { tryOrNull } from '@muster/core/runtime/errors';
-import { caFingerprintOf } from '@muster/trust';
+import { caFingerprintOf } from '@muster/trust/keys';
 import type { Host } from './ssh-host.ts';
 
 export type Role = 'server' | 'worker';

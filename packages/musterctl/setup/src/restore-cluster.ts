@@ -1,7 +1,7 @@
 import type { BackupContents } from '@muster/core/acceptance/backup-contents';
 import { messageOf } from '@muster/core/runtime/errors';
 import { escapeControls } from '@muster/core/text/printable';
-import type { DataOperationBody, RestoreStatusBody, UnitBody } from '@muster/protocol';
+import type { DataOperationBody, RestoreStatusBody, UnitBody } from '@muster/protocol/bodies';
 import type { ResticEnv } from './read-restic-env.ts';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { selectCluster, selectedCluster } from '@muster/cli-base/connection/logins';

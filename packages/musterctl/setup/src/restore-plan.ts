@@ -1,7 +1,7 @@
 import type { BackupContents } from '@muster/core/acceptance/backup-contents';
 import { escapeControls } from '@muster/core/text/printable';
-import type { DataSnapshot } from '@muster/data';
-import type { DataOperationBody, UnitBody, UnitStateBody } from '@muster/protocol';
+import type { DataSnapshot } from '@muster/data/operations/snapshots';
+import type { DataOperationBody, UnitBody, UnitStateBody } from '@muster/protocol/bodies';
 import { formatByteSize } from '@muster/cli-base/output/plain-text';
 import { formatTable } from '@muster/cli-base/output/table';
 import { ageText } from '@muster/cli-base/output/time-text';

@@ -1,5 +1,5 @@
 import { messageOf } from '@muster/core/runtime/errors';
-import type { DataOperationBody, UnitBody, UnitStateBody } from '@muster/protocol';
+import type { DataOperationBody, UnitBody, UnitStateBody } from '@muster/protocol/bodies';
 import { askServer } from './host-steps.ts';
 import { crashLoopingUnits, restoredUnits } from './restore-plan.ts';
 import { warn } from './set-up-hosts.ts';

@@ -1,6 +1,7 @@
 import { urlToHttpOptions } from 'node:url';
-import { ApiError, urlOfAddress } from '@muster/client';
-import type { IdentityBody } from '@muster/protocol';
+import { ApiError } from '@muster/client/api-error';
+import { urlOfAddress } from '@muster/client/join-cluster';
+import type { IdentityBody } from '@muster/protocol/bodies';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { userName } from '@muster/cli-base/connection/create-context';

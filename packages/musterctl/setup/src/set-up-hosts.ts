@@ -1,7 +1,7 @@
 import { messageOf, tryOrNull } from '@muster/core/runtime/errors';
 import { manualPage } from '@muster/core/runtime/manual';
 import { escapeControls } from '@muster/core/text/printable';
-import { caFingerprintOf } from '@muster/trust';
+import { caFingerprintOf } from '@muster/trust/keys';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { readLogin, savedClusterNames } from '@muster/cli-base/connection/logins';

@@ -1,7 +1,7 @@
 import { acmeRootCredential } from '@muster/core/model/credential';
 import { tunnelPort } from '@muster/core/model/encryption';
 import { messageOf } from '@muster/core/runtime/errors';
-import type { OsUpdatesBody, UnitBody } from '@muster/protocol';
+import type { OsUpdatesBody, UnitBody } from '@muster/protocol/bodies';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { askServer, turnOnEncryption } from './host-steps.ts';
 import { natEncryptionAdvice } from './network.ts';

@@ -1,5 +1,5 @@
 import { useLayoutEffect } from 'preact/hooks';
-import type { VersionBody } from '@muster/protocol';
+import type { VersionBody } from '@muster/protocol/bodies';
 import type { ClusterAutoRefresher } from './live/live-cluster.ts';
 import type { Cluster } from './model/cluster.ts';
 import { mainProblems, withHostNames } from './model/problems.ts';

@@ -1,6 +1,6 @@
 // needs: chromium sshd
 import type { Browser, Page } from 'playwright-core';
-import type { UsageHistoryBody } from '@muster/protocol';
+import type { UsageHistoryBody } from '@muster/protocol/bodies';
 import { RoutedCluster, shop } from '../../../api/src/testing/routed-cluster.ts';
 import { TestSshd } from '../../cli/src/testing/sshd.ts';
 import { createKeyBuilder } from '../../../registry/src/records/keys.ts';

@@ -1,14 +1,15 @@
-import { createApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
 import { snapshotOrNull } from '@muster/core/interfaces/cluster-view';
 import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
 import type { EncryptionSettings, TunnelPeer } from '@muster/core/model/encryption';
 import { forEachLimited } from '@muster/core/runtime/concurrency';
 import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import { untilAborted } from '@muster/core/runtime/signals';
-import { readApiTls, serviceUrl, tlsPaths } from '@muster/host';
-import type { ComponentContext } from '@muster/host';
-import type { Registry } from '@muster/registry';
-import { machineDnsName } from '@muster/trust';
+import { serviceUrl, tlsPaths } from '@muster/host/config/membership';
+import type { ComponentContext } from '@muster/host/config/running-config';
+import { readApiTls } from '@muster/host/config/tls-files';
+import type { Registry } from '@muster/registry/registry';
+import { machineDnsName } from '@muster/trust/names';
 import { newPeerClaims, planEncryption, resumeAfterRestore } from './plan-encryption.ts';
 
 type Context = ComponentContext & { readonly registry: Registry };

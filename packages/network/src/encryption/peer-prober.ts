@@ -2,7 +2,7 @@ import { connect } from 'node:net';
 import { tunnelPort } from '@muster/core/model/encryption';
 import type { TunnelPeer, TunnelReport } from '@muster/core/model/encryption';
 import type { Clock } from '@muster/core/runtime/clock';
-import { ports } from '@muster/host';
+import { ports } from '@muster/host/config/membership';
 
 /** Returns whether a peer answers through the tunnel. It never rejects. */
 export type TunnelProbe = (from: string, to: string) => Promise<boolean>;

@@ -6,8 +6,8 @@ import { isEncrypting, predatesEncryption, tunnelStages } from '@muster/core/mod
 import type { EncryptionSettings, TunnelPeer } from '@muster/core/model/encryption';
 import type { Revision } from '@muster/core/model/unit';
 import type { JsonFields } from '@muster/core/text/json-fields';
-import { recordFile } from '@muster/host';
-import type { StateFile } from '@muster/host';
+import { recordFile } from '@muster/host/state-files/state-file';
+import type { StateFile } from '@muster/host/state-files/state-file';
 
 export type TunnelPolicy = Omit<EncryptionSettings, 'origin' | 'refusal'>;
 

@@ -5,9 +5,10 @@ import { isIP, isIPv6, SocketAddress } from 'node:net';
 import { join } from 'node:path';
 import type { TunnelPeer, TunnelStage } from '@muster/core/model/encryption';
 import { messageOf, MusterError } from '@muster/core/runtime/errors';
-import { isOwnAddress, readFileIfPresent, writeFileAtomically } from '@muster/host';
-import type { Config } from '@muster/host';
-import { runProgram } from '@muster/systemd';
+import type { Config } from '@muster/host/config/config-model';
+import { isOwnAddress } from '@muster/host/config/own-address';
+import { readFileIfPresent, writeFileAtomically } from '@muster/host/state-files/atomic-file';
+import { runProgram } from '@muster/systemd/programs/run-program';
 import script from './tunnel.sh' with { type: 'text' };
 
 export class TunnelError extends MusterError {

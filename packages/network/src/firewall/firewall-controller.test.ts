@@ -5,7 +5,7 @@ import type { WatchedRecords } from '@muster/core/interfaces/discovery';
 import type { Identity } from '@muster/core/model/access';
 import { firewallPortsOf } from '@muster/core/options/public-ports';
 import { StoreUnavailableError } from '@muster/core/runtime/errors';
-import { createClock } from '@muster/host';
+import { createClock } from '@muster/host/runtime/clock';
 import { FirewallController } from './firewall-controller.ts';
 import type { FirewallHost } from './firewall-host.ts';
 import { firewallScripts } from './rules.ts';

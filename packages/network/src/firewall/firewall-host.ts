@@ -6,14 +6,12 @@ import type { AutoPortFiles } from '@muster/core/interfaces/unit-ports';
 import { firewallPortsOf } from '@muster/core/options/public-ports';
 import type { FirewallPorts } from '@muster/core/options/public-ports';
 import { tryOrNull } from '@muster/core/runtime/errors';
-import { readFileIfPresent, writeFileAtomically } from '@muster/host';
-import type { Config } from '@muster/host';
-import {
-  defaultUnitDirectory,
-  openAutoPortFiles,
-  readManagedUnitFile,
-  runProgram,
-} from '@muster/systemd';
+import type { Config } from '@muster/host/config/config-model';
+import { readFileIfPresent, writeFileAtomically } from '@muster/host/state-files/atomic-file';
+import { defaultUnitDirectory } from '@muster/systemd/files/locations';
+import { openAutoPortFiles } from '@muster/systemd/files/port-files';
+import { readManagedUnitFile } from '@muster/systemd/files/unit-files';
+import { runProgram } from '@muster/systemd/programs/run-program';
 import { NftTables } from '../nftables/tables.ts';
 import { firewallChain, firewallProbeScript, firewallScripts, firewallTables } from './rules.ts';
 import type { FirewallRules } from './rules.ts';

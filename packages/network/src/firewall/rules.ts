@@ -1,7 +1,7 @@
 import { isIpNetwork } from '@muster/core/options/networks';
 import type { PortClaim } from '@muster/core/options/ports';
 import { groupBy } from '@muster/core/runtime/group-by';
-import { ports as musterPorts } from '@muster/host';
+import { ports as musterPorts } from '@muster/host/config/membership';
 import { addressRules, nftBlock, tableScripts, withSet } from '../nftables/script.ts';
 import type { TablePair } from '../nftables/script.ts';
 

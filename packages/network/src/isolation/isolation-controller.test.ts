@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { WatchedRecords } from '@muster/core/interfaces/discovery';
 import { StoreUnavailableError } from '@muster/core/runtime/errors';
-import { createClock } from '@muster/host';
+import { createClock } from '@muster/host/runtime/clock';
 import { IsolationController } from './isolation-controller.ts';
 import type { IsolationFirewall } from './nftables.ts';
 import { isolationScripts } from './rules.ts';

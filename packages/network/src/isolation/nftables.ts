@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { projectSliceName } from '@muster/core/confinement/sandbox';
 import { MusterError } from '@muster/core/runtime/errors';
-import { readFileIfPresent } from '@muster/host';
+import { readFileIfPresent } from '@muster/host/state-files/atomic-file';
 import { findNft, missingNft, NftTables, runOrThrow } from '../nftables/tables.ts';
 import {
   confinedSliceName,

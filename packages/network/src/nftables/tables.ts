@@ -2,9 +2,9 @@ import { existsSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { MusterError } from '@muster/core/runtime/errors';
-import { readFileIfPresent, writeFileAtomically } from '@muster/host';
-import { runProgram } from '@muster/systemd';
-import type { ProgramResult } from '@muster/systemd';
+import { readFileIfPresent, writeFileAtomically } from '@muster/host/state-files/atomic-file';
+import { runProgram } from '@muster/systemd/programs/run-program';
+import type { ProgramResult } from '@muster/systemd/programs/run-program';
 import type { TablePair } from './script.ts';
 
 class NftablesError extends MusterError {

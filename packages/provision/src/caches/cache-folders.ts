@@ -1,7 +1,7 @@
 import { lstat, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorCodeOf } from '@muster/core/runtime/errors';
-import { runProgram } from '@muster/systemd';
+import { runProgram } from '@muster/systemd/programs/run-program';
 import script from './cache-folder.sh' with { type: 'text' };
 
 export interface CacheFolder {

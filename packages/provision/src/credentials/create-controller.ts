@@ -1,13 +1,17 @@
-import { CredentialInstaller, credentialFetcherForEtcd } from '@muster/agent';
-import type { FetchCredentialValue, KeptUnitFileCollector } from '@muster/agent';
-import { createApiClient } from '@muster/client';
+import { CredentialInstaller } from '@muster/agent/credentials/credential-controller';
+import { credentialFetcherForEtcd } from '@muster/agent/credentials/local-credentials';
+import type { FetchCredentialValue } from '@muster/agent/credentials/local-credentials';
+import type { KeptUnitFileCollector } from '@muster/agent/outages/kept-files';
+import { createApiClient } from '@muster/client/client';
 import { messageOf } from '@muster/core/runtime/errors';
 import type { Log } from '@muster/core/runtime/log';
-import type { ComponentContext, Config } from '@muster/host';
-import { readApiTls, readMembership, tlsPaths, serviceUrl } from '@muster/host';
-import type { Registry } from '@muster/registry';
-import type { LocalExecRunner } from '@muster/systemd';
-import { serverName } from '@muster/trust';
+import type { Config } from '@muster/host/config/config-model';
+import { readMembership, tlsPaths, serviceUrl } from '@muster/host/config/membership';
+import type { ComponentContext } from '@muster/host/config/running-config';
+import { readApiTls } from '@muster/host/config/tls-files';
+import type { Registry } from '@muster/registry/registry';
+import type { LocalExecRunner } from '@muster/systemd/runs/machine-runner';
+import { serverName } from '@muster/trust/names';
 import { openCredentialFiles } from './credential-files.ts';
 
 export function credentialFetcher(config: Config, registry: Registry): FetchCredentialValue {

@@ -4,10 +4,10 @@ import { lstat, mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Revision } from '@muster/core/model/unit';
 import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
-import type { CredentialDiskStore } from '@muster/agent';
-import type { Config } from '@muster/host';
-import { readFileIfPresent, writeFileAtomically } from '@muster/host';
-import { PodmanSecretLinks } from '@muster/systemd';
+import type { CredentialDiskStore } from '@muster/agent/credentials/local-credentials';
+import type { Config } from '@muster/host/config/config-model';
+import { readFileIfPresent, writeFileAtomically } from '@muster/host/state-files/atomic-file';
+import { PodmanSecretLinks } from '@muster/systemd/podman/secret-links';
 
 /** The directories besides `/run/credstore` in which systemd looks up a credential by name. */
 const hostStores = [

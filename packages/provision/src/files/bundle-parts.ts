@@ -4,8 +4,8 @@ import type { BundleStore } from '@muster/core/interfaces/bundle-store';
 import type { BundleCopyRegistry } from '@muster/core/interfaces/copy-registry';
 import type { Digest } from '@muster/core/model/bundle';
 import type { ClockAndLog } from '@muster/core/runtime/log';
-import type { StateFile } from '@muster/host';
-import type { BundleMetricsRecorder } from '@muster/telemetry';
+import type { StateFile } from '@muster/host/state-files/state-file';
+import type { BundleMetricsRecorder } from '@muster/telemetry/bundle-metrics';
 
 /** Reads bundles from another machine. At its limit of streams, calls fail with the code `busy`. */
 export interface RemoteBundleReader {

@@ -9,8 +9,10 @@ import { selectedFiles } from '@muster/core/files/selection';
 import type { BundleStore } from '@muster/core/interfaces/bundle-store';
 import type { Assignment } from '@muster/core/model/assignment';
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import { openBundleStore, gzipFileStream } from '@muster/files';
-import { MemoryAssignmentStore, MemoryStore, openFakeRegistry } from '@muster/registry';
+import { openBundleStore } from '@muster/files/store/bundle-store';
+import { gzipFileStream } from '@muster/files/stream/pack';
+import { MemoryAssignmentStore, openFakeRegistry } from '@muster/registry/fake-registry';
+import { MemoryStore } from '@muster/registry/memory/memory-store';
 import { BundleAnnouncer } from './announcer.ts';
 import { BundleJanitor } from './janitor.ts';
 import {

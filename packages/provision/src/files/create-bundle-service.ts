@@ -1,11 +1,11 @@
 import { statfs } from 'node:fs/promises';
 import type { AssignmentDiskStore } from '@muster/core/interfaces/local-state';
 import { untilAborted } from '@muster/core/runtime/signals';
-import { openBundleStore } from '@muster/files';
-import type { ComponentContext, MachineRecordUpdater } from '@muster/host';
-import type { Registry } from '@muster/registry';
-import { defaultUnitDirectory } from '@muster/systemd';
-import type { Metrics } from '@muster/telemetry';
+import { openBundleStore } from '@muster/files/store/bundle-store';
+import type { ComponentContext, MachineRecordUpdater } from '@muster/host/config/running-config';
+import type { Registry } from '@muster/registry/registry';
+import { defaultUnitDirectory } from '@muster/systemd/files/locations';
+import type { Metrics } from '@muster/telemetry/metrics';
 import type { MachineCaches } from '../caches/machine-caches.ts';
 import { LocalBundleManager } from './machine-bundles.ts';
 import { openBundleTimestampsFile, bundleStoreDirectory } from './store-files.ts';

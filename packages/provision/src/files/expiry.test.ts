@@ -1,6 +1,6 @@
 import type { Manifest } from '@muster/core/files/manifest';
 import { buildSelection } from '@muster/core/files/selection';
-import { MemoryBundleStore } from '@muster/files';
+import { MemoryBundleStore } from '@muster/files/store/memory-bundle-store';
 import { BundleCluster, bundleOf } from '../testing/bundle-cluster.ts';
 import type { BundleMachine } from '../testing/bundle-cluster.ts';
 

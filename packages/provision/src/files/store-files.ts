@@ -3,7 +3,7 @@ import { readdir, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
 import { isJsonObject } from '@muster/core/text/json-fields';
-import { StateFile } from '@muster/host';
+import { StateFile } from '@muster/host/state-files/state-file';
 import type { BundleTimestampsByDigest } from './bundle-parts.ts';
 
 export function bundleStoreDirectory(state: string): string {

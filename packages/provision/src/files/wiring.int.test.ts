@@ -2,11 +2,11 @@
 import { createHash } from 'node:crypto';
 import { mkdtempSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { createApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
 import { makeManifest } from '@muster/core/files/manifest';
 import { buildSelection } from '@muster/core/files/selection';
-import { gzipFileStream } from '@muster/files';
-import { noUserManagerReason, startUserManager } from '@muster/systemd/testing';
+import { gzipFileStream } from '@muster/files/stream/pack';
+import { noUserManagerReason, startUserManager } from '@muster/systemd/testing/user-manager';
 import { startEtcd } from '../../../registry/src/testing/etcd.ts';
 import { until } from '../../../registry/src/testing/fixture.ts';
 import { TestDaemon } from '../../../daemon/src/testing/test-daemon.ts';

@@ -2,11 +2,11 @@ import { hostsFileLines } from '@muster/core/names/hosts-lines';
 import { MusterError, StoreUnavailableError } from '@muster/core/runtime/errors';
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
-import { InotifyWatches } from '@muster/host';
-import type { ComponentContext, MachineRecordUpdater } from '@muster/host';
-import { isStoreCurrent, onStoreCurrentChange } from '@muster/registry';
-import type { Registry } from '@muster/registry';
-import type { Metrics } from '@muster/telemetry';
+import type { ComponentContext, MachineRecordUpdater } from '@muster/host/config/running-config';
+import { InotifyWatches } from '@muster/host/runtime/inotify-watches';
+import { isStoreCurrent, onStoreCurrentChange } from '@muster/registry/current-store';
+import type { Registry } from '@muster/registry/registry';
+import type { Metrics } from '@muster/telemetry/metrics';
 import { HostsFile } from './hosts-file.ts';
 import { podmanRunDirectory, bundleRootHostsPath, updateHostsFiles } from './write-names.ts';
 

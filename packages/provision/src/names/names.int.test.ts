@@ -2,8 +2,8 @@
 import { chmodSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { join } from 'node:path';
-import { noUserManagerReason, startUserManager } from '@muster/systemd/testing';
-import type { UserManager } from '@muster/systemd/testing';
+import { noUserManagerReason, startUserManager } from '@muster/systemd/testing/user-manager';
+import type { UserManager } from '@muster/systemd/testing/user-manager';
 import { startEtcd } from '../../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../../registry/src/testing/etcd.ts';
 import { TestDaemon } from '../../../daemon/src/testing/test-daemon.ts';

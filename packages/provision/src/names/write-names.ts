@@ -1,7 +1,8 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf, fallbackOnErrorCodes } from '@muster/core/runtime/errors';
-import type { Config, AddFileWatch } from '@muster/host';
+import type { Config } from '@muster/host/config/config-model';
+import type { AddFileWatch } from '@muster/host/runtime/inotify-watches';
 import { HostsFile } from './hosts-file.ts';
 import { containerHostsLimits, writeHostsInPlace } from './open-hosts.ts';
 

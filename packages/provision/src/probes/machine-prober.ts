@@ -5,8 +5,9 @@ import type { ProbeFailure } from '@muster/core/model/check-state';
 import { formatProcessExit } from '@muster/core/model/exit-status';
 import { messageOf } from '@muster/core/runtime/errors';
 import { expandSpecifiers } from '@muster/core/unit-file/unit-name';
-import { CheckCommandRunner, ContainerHealthReader } from '@muster/systemd';
-import type { CheckCommandOptions, CheckCommandResult } from '@muster/systemd';
+import { CheckCommandRunner } from '@muster/systemd/commands/check-commands';
+import type { CheckCommandOptions, CheckCommandResult } from '@muster/systemd/commands/check-commands';
+import { ContainerHealthReader } from '@muster/systemd/podman/container-health';
 import {
   describeProbe,
   outputExcerpt,

@@ -7,7 +7,7 @@ import type { ProbeRequest, ProbeResult } from '@muster/core/interfaces/prober';
 import type { Probe } from '@muster/core/model/check-state';
 import { escapeControls } from '@muster/core/text/printable';
 import { formatTimeSpan } from '@muster/core/text/time-span';
-import { errorCode } from '@muster/host';
+import { errorCode } from '@muster/host/runtime/error-code';
 
 export type NetworkProbe = Extract<Probe, { port: number }>;
 

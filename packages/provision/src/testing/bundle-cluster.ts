@@ -5,14 +5,12 @@ import type { FileSelection } from '@muster/core/files/selection';
 import type { Digest } from '@muster/core/model/bundle';
 import { NotFoundError, StoreUnavailableError } from '@muster/core/runtime/errors';
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import { MemoryBundleStore } from '@muster/files';
-import {
-  MemoryIdentityStore,
-  MemoryLeaseStore,
-  MemoryStore,
-  openRegistryOn,
-} from '@muster/registry';
-import type { Registry, Store } from '@muster/registry';
+import { MemoryBundleStore } from '@muster/files/store/memory-bundle-store';
+import { MemoryIdentityStore, MemoryLeaseStore } from '@muster/registry/fake-registry';
+import { MemoryStore } from '@muster/registry/memory/memory-store';
+import { openRegistryOn } from '@muster/registry/registry';
+import type { Registry } from '@muster/registry/registry';
+import type { Store } from '@muster/registry/store/store';
 import { LocalBundleManager } from '../files/machine-bundles.ts';
 import type {
   BundleTimestampsByDigest,

@@ -1,13 +1,13 @@
 import { mkdir } from 'node:fs/promises';
-import { createBackupEncryption } from '@muster/cluster-backup';
+import { createBackupEncryption } from '@muster/cluster-backup/age';
 import type { Revision } from '@muster/core/model/unit';
 import { isRestorePending } from '@muster/core/recovery/restore';
 import type { BackupHealth } from '@muster/core/recovery/server-health';
 import { Mutex } from '@muster/core/runtime/concurrency';
 import { messageOf } from '@muster/core/runtime/errors';
 import { formatBytes } from '@muster/core/text/quantities';
-import type { Config } from '@muster/host';
-import type { MemberDataMark, MemberDataReader } from '@muster/registry';
+import type { Config } from '@muster/host/config/config-model';
+import type { MemberDataMark, MemberDataReader } from '@muster/registry/members/member-data';
 import { backupDirectory, listBackups, saveBackup } from './backup-files.ts';
 import type { SavedBackup } from './backup-files.ts';
 import { missingDiskBytes, openSnapshotSource, packBackupWithoutBundles } from './backup-maker.ts';

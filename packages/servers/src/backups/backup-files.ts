@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, readdir, rename, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
 import { groupBy } from '@muster/core/runtime/group-by';
-import { writeFileAtomically } from '@muster/host';
+import { writeFileAtomically } from '@muster/host/state-files/atomic-file';
 
 /**
  * An automatic backup, named like `000017-2026-03-01T14.05Z.backup`, plus `.age` if encrypted. The

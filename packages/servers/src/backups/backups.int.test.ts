@@ -4,13 +4,14 @@ import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { checkBackup, restoreBundles, unpackBackup } from '@muster/cluster-backup';
+import { checkBackup } from '@muster/cluster-backup/read';
+import { restoreBundles, unpackBackup } from '@muster/cluster-backup/unpack';
 import { FilesUnavailableError } from '@muster/core/files/errors';
 import type { RestoreHoldState } from '@muster/core/recovery/restore';
 import type { BackupHealth } from '@muster/core/recovery/server-health';
-import { openEtcdAdmin } from '@muster/registry';
-import type { EtcdAdmin } from '@muster/registry';
-import { createAuthorities } from '@muster/trust';
+import { openEtcdAdmin } from '@muster/registry/members/etcd-admin';
+import type { EtcdAdmin } from '@muster/registry/members/etcd-admin';
+import { createAuthorities } from '@muster/trust/certificates';
 import {
   add,
   bundleOf,

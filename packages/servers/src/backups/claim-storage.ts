@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import type { BackupManifest } from '@muster/cluster-backup';
+import type { BackupManifest } from '@muster/cluster-backup/manifest';
 import type { BackupStorageClaimer } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { messageOf } from '@muster/core/runtime/errors';

@@ -2,10 +2,10 @@ import { createHash, randomUUID } from 'node:crypto';
 import { mkdir, mkdtemp, open, readdir, rm, truncate, writeFile } from 'node:fs/promises';
 import type { FileHandle } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { snapshotHashBytes } from '@muster/cluster-backup';
+import { snapshotHashBytes } from '@muster/cluster-backup/snapshot-check';
 import type { Log } from '@muster/core/runtime/log';
-import type { EtcdSnapshot } from '@muster/registry';
-import { runProgram } from '@muster/systemd';
+import type { EtcdSnapshot } from '@muster/registry/members/member-data';
+import { runProgram } from '@muster/systemd/programs/run-program';
 
 /** A snapshot in a file that has no name any more. The caller has to close it. */
 export interface SpooledSnapshot extends EtcdSnapshot {

@@ -1,8 +1,9 @@
 import { Readable } from 'node:stream';
 import type { Restore } from '@muster/core/recovery/restore';
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import { MemoryStore, openFakeRegistry } from '@muster/registry';
-import type { Registry } from '@muster/registry';
+import { openFakeRegistry } from '@muster/registry/fake-registry';
+import { MemoryStore } from '@muster/registry/memory/memory-store';
+import type { Registry } from '@muster/registry/registry';
 import { findFailingClusterBackup } from '../../../core/src/status/backup-storage-problems.ts';
 import { silentLog } from '../../../registry/src/fake-registry.ts';
 import { encodeRestore } from '../../../registry/src/records/restore-codec.ts';

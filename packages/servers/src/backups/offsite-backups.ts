@@ -7,7 +7,7 @@ import { clusterBackupIntervalMs } from '@muster/core/model/backup-storage';
 import type { BackupStorage } from '@muster/core/model/backup-storage';
 import { messageOf } from '@muster/core/runtime/errors';
 import type { ClockAndLog } from '@muster/core/runtime/log';
-import type { EtcdAdmin } from '@muster/registry';
+import type { EtcdAdmin } from '@muster/registry/members/etcd-admin';
 import { pauseFactor } from './automatic-backups.ts';
 import type { BackupUploader } from './backup-maker.ts';
 import { clusterBackupFile } from './claim-storage.ts';

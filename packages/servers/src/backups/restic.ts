@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { withoutUrlSecrets } from '@muster/core/data/restic-env';
 import type { ResticVariables } from '@muster/core/data/restic-env';
-import { sftpScript } from '@muster/data';
-import { runProgram } from '@muster/systemd';
+import { sftpScript } from '@muster/data/scripts/sftp-script';
+import { runProgram } from '@muster/systemd/programs/run-program';
 import runRestic from './run-restic.sh' with { type: 'text' };
 
 interface ResticOptions {

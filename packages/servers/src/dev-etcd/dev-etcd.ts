@@ -6,7 +6,7 @@ import { MusterError } from '@muster/core/runtime/errors';
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import { abortable } from '@muster/core/runtime/signals';
 import { withTimeout } from '@muster/core/runtime/timeout';
-import { maxSocketPathBytes } from '@muster/host';
+import { maxSocketPathBytes } from '@muster/host/config/config-values';
 import { etcdClientSocketName, etcdSocketNames, isEtcdHealthy, spawnEtcd } from './etcd-child.ts';
 import type { EtcdChild } from './etcd-child.ts';
 import { stopOrphanedEtcd } from './orphan-process.ts';

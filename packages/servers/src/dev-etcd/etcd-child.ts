@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { httpRequestOnce } from '@muster/client';
+import { httpRequestOnce } from '@muster/client/exchange';
 import type { Log } from '@muster/core/runtime/log';
-import { startProgram } from '@muster/systemd';
+import { startProgram } from '@muster/systemd/programs/run-program';
 
 /**
  * The names of the sockets in etcd's directory. etcd requires a port and makes `:0` a part of the

@@ -5,9 +5,9 @@ import type { EtcdMemberHealth, ExtraServerHealth, ServerHealth } from '@muster/
 import type { Unsubscribe } from '@muster/core/runtime/clock';
 import { Listeners } from '@muster/core/runtime/listeners';
 import { version } from '@muster/core/runtime/version';
-import { serviceUrl, tlsPaths } from '@muster/host';
-import type { EtcdAdmin } from '@muster/registry';
-import { certificateExpiryOf } from '@muster/trust';
+import { serviceUrl, tlsPaths } from '@muster/host/config/membership';
+import type { EtcdAdmin } from '@muster/registry/members/etcd-admin';
+import { certificateExpiryOf } from '@muster/trust/validity';
 import { LocalEtcd } from '../members/local-etcd.ts';
 
 interface OwnServer {

@@ -1,7 +1,8 @@
 import { once } from 'node:events';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { createAuthorities, createKey, issueFirstServerCerts } from '@muster/trust';
+import { createAuthorities, issueFirstServerCerts } from '@muster/trust/certificates';
+import { createKey } from '@muster/trust/keys';
 import { fetchEtcdVersion } from './peer-version.ts';
 
 test("the version is read from a peer port that demands a server's certificate", async () => {

@@ -1,4 +1,4 @@
-import { httpRequestOnce } from '@muster/client';
+import { httpRequestOnce } from '@muster/client/exchange';
 import type { TlsMaterial } from '@muster/control/common/peers';
 import { parseRecord } from '@muster/core/text/json-fields';
 

@@ -1,5 +1,5 @@
 import type { ServerHealth } from '@muster/core/recovery/server-health';
-import { MemoryStore } from '@muster/registry';
+import { MemoryStore } from '@muster/registry/memory/memory-store';
 import { healthOf, mebi, wellMember } from '../../../core/src/testing/servers.ts';
 import { RosterStore } from '../../../registry/src/members/roster.ts';
 import { until } from '../../../registry/src/testing/fixture.ts';

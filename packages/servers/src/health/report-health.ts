@@ -1,6 +1,7 @@
 import { isDatabaseFull, isDiskLow } from '@muster/core/recovery/server-health';
 import type { ServerHealth } from '@muster/core/recovery/server-health';
-import type { EtcdAdmin, Store } from '@muster/registry';
+import type { EtcdAdmin } from '@muster/registry/members/etcd-admin';
+import type { Store } from '@muster/registry/store/store';
 
 interface Admin {
   readonly store: Store;

@@ -1,6 +1,6 @@
 import type { ServerHealth } from '@muster/core/recovery/server-health';
-import { MemoryStore } from '@muster/registry';
-import type { PolledEtcdMember } from '@muster/registry';
+import type { PolledEtcdMember } from '@muster/registry/members/member-survey';
+import { MemoryStore } from '@muster/registry/memory/memory-store';
 import { healthOf, seenServer, silentMember } from '../../../core/src/testing/servers.ts';
 import { RosterStore } from '../../../registry/src/members/roster.ts';
 import { resetStaleServerReadiness } from '../members/plan-members.ts';

@@ -3,7 +3,9 @@ import { serverInMaintenance } from '@muster/core/recovery/server-health';
 import type { ServerHealth } from '@muster/core/recovery/server-health';
 import type { SurveyedEtcdMember, SurveyedServer, ServerSurvey } from '@muster/core/recovery/servers';
 import { StoreUnavailableError } from '@muster/core/runtime/errors';
-import type { PolledEtcdMember, EtcdAdmin, Roster } from '@muster/registry';
+import type { EtcdAdmin } from '@muster/registry/members/etcd-admin';
+import type { PolledEtcdMember } from '@muster/registry/members/member-survey';
+import type { Roster } from '@muster/registry/members/roster';
 
 type DirectReport = Pick<LocalEtcdReport, 'health' | 'isCallerRevoked'>;
 

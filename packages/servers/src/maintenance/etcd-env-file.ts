@@ -1,8 +1,8 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseRecord } from '@muster/core/text/json-fields';
-import { readFileIfPresent, writeFileAtomically } from '@muster/host';
-import type { Roster } from '@muster/registry';
+import { readFileIfPresent, writeFileAtomically } from '@muster/host/state-files/atomic-file';
+import type { Roster } from '@muster/registry/members/roster';
 import {
   withElectionTimeout,
   withLargeClusterSettings,

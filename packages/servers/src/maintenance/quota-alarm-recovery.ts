@@ -2,7 +2,7 @@ import type { Revision } from '@muster/core/model/unit';
 import { isDatabaseFull } from '@muster/core/recovery/server-health';
 import { messageOf } from '@muster/core/runtime/errors';
 import { etcdPauseWarning } from '@muster/core/status/maintenance-turn';
-import type { MemberStatus } from '@muster/registry';
+import type { MemberStatus } from '@muster/registry/members/etcd-maintenance';
 import type { MaintenanceTurnOptions } from './turns.ts';
 
 /** The minimum interval between disarming the alarm twice, or two useless defragmentations. */

@@ -5,7 +5,9 @@ import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import { evaluateMaintenanceTurn, planEtcdMaintenance } from '@muster/core/status/maintenance-turn';
 import type { EtcdMaintenanceDecision, EtcdMaintenanceInput } from '@muster/core/status/maintenance-turn';
-import type { EtcdAdmin, MemberStatus, Roster } from '@muster/registry';
+import type { EtcdAdmin } from '@muster/registry/members/etcd-admin';
+import type { MemberStatus } from '@muster/registry/members/etcd-maintenance';
+import type { Roster } from '@muster/registry/members/roster';
 import type { LocalEtcdMember } from './local-member.ts';
 
 const catchUpMs = 2000;

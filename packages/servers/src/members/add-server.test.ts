@@ -1,4 +1,4 @@
-import type { Server } from '@muster/registry';
+import type { Server } from '@muster/registry/members/roster';
 import { addServerToRoster } from './add-server.ts';
 
 const at = (name: string, n: number) => ({ machine: name, hostname: name, address: `10.0.0.${n}` });

@@ -1,5 +1,5 @@
 import { ConflictError } from '@muster/core/runtime/errors';
-import type { Server } from '@muster/registry';
+import type { Server } from '@muster/registry/members/roster';
 import { maxVoters } from './plan-members.ts';
 
 /**

@@ -1,8 +1,8 @@
 import { revokeCertificates } from '@muster/control/access/revoke';
 import { forgetMachine } from '@muster/control/machines/write-losses';
 import { requestDrain } from '@muster/control/machines/write-maintenance';
-import type { DepartureStep, Roster } from '@muster/registry';
-import { etcdUserOf } from '@muster/trust';
+import type { DepartureStep, Roster } from '@muster/registry/members/roster';
+import { etcdUserOf } from '@muster/trust/names';
 import type { MemberContext } from './member-context.ts';
 
 interface DepartureParts extends MemberContext {

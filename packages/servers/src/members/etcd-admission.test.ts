@@ -1,4 +1,4 @@
-import { createClock } from '@muster/host';
+import { createClock } from '@muster/host/runtime/clock';
 import { EtcdAdmissionKeeper } from './etcd-admission.ts';
 
 function machine(changes: Partial<typeof usual> = {}) {

@@ -1,8 +1,9 @@
-import { createApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
 import { messageOf } from '@muster/core/runtime/errors';
 import type { ClockAndLog } from '@muster/core/runtime/log';
-import { ports, readApiTls, serviceUrl, tlsPaths } from '@muster/host';
-import { serverName } from '@muster/trust';
+import { ports, serviceUrl, tlsPaths } from '@muster/host/config/membership';
+import { readApiTls } from '@muster/host/config/tls-files';
+import { serverName } from '@muster/trust/names';
 
 const requestMs = 2000;
 

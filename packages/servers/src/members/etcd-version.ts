@@ -1,4 +1,4 @@
-import { runProgram } from '@muster/systemd';
+import { runProgram } from '@muster/systemd/programs/run-program';
 import { etcdProgram } from '../dev-etcd/etcd-child.ts';
 
 /** The minor version of etcd 3 that muster is tested with, and also the oldest it supports. */

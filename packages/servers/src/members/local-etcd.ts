@@ -1,14 +1,9 @@
 import { existsSync } from 'node:fs';
 import { mkdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
-import {
-  bracketIpv6,
-  readFileIfPresent,
-  systemctl,
-  tlsPaths,
-  serviceUrl,
-  writeFileAtomically,
-} from '@muster/host';
+import { bracketIpv6, tlsPaths, serviceUrl } from '@muster/host/config/membership';
+import { systemctl } from '@muster/host/runtime/run-program';
+import { readFileIfPresent, writeFileAtomically } from '@muster/host/state-files/atomic-file';
 import { withElectionTimeout, withLargeClusterSettings } from './etcd-tuning.ts';
 import { installedEtcdVersion, minorVersionOf } from './etcd-version.ts';
 

@@ -2,8 +2,8 @@ import type { EtcdAccessHooks } from '@muster/control/common/cluster-access';
 import { RequestError } from '@muster/control/common/errors';
 import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
 import { ConflictError } from '@muster/core/runtime/errors';
-import type { Membership } from '@muster/host';
-import type { EtcdAdmin } from '@muster/registry';
+import type { Membership } from '@muster/host/config/membership';
+import type { EtcdAdmin } from '@muster/registry/members/etcd-admin';
 import { addServerToRoster, alreadyServerError } from './add-server.ts';
 import { etcdEndpointAddresses } from './plan-members.ts';
 

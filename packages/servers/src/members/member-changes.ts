@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { serverInMaintenance } from '@muster/core/recovery/server-health';
 import { getOrCreate } from '@muster/core/runtime/get-or-create';
-import type { Roster, Server } from '@muster/registry';
+import type { Roster, Server } from '@muster/registry/members/roster';
 import type { MemberContext } from './member-context.ts';
 import { findEtcdMember, planMemberChange, resetStaleServerReadiness } from './plan-members.ts';
 import type { ObservedMember } from './plan-members.ts';

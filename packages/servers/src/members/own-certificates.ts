@@ -1,8 +1,10 @@
 import { mkdir, readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { readFileIfPresent, tlsPaths, writeFileAtomically } from '@muster/host';
-import type { IssuedCertificates } from '@muster/protocol';
-import { createKey, certificateExpiryOf } from '@muster/trust';
+import { tlsPaths } from '@muster/host/config/membership';
+import { readFileIfPresent, writeFileAtomically } from '@muster/host/state-files/atomic-file';
+import type { IssuedCertificates } from '@muster/protocol/bodies';
+import { createKey } from '@muster/trust/keys';
+import { certificateExpiryOf } from '@muster/trust/validity';
 
 /** Returns the private key of this machine, and creates it if there is none. */
 export async function ensureMachineKey(

@@ -1,5 +1,5 @@
-import { isOwnAddress } from '@muster/host';
-import type { Roster } from '@muster/registry';
+import { isOwnAddress } from '@muster/host/config/own-address';
+import type { Roster } from '@muster/registry/members/roster';
 import { LocalEtcd } from './local-etcd.ts';
 import type { MemberContext } from './member-context.ts';
 import { findEtcdMember } from './plan-members.ts';

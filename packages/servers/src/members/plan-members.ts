@@ -1,5 +1,6 @@
-import { serviceUrl } from '@muster/host';
-import type { RaftMember, Roster, Server } from '@muster/registry';
+import { serviceUrl } from '@muster/host/config/membership';
+import type { RaftMember } from '@muster/registry/members/raft-members';
+import type { Roster, Server } from '@muster/registry/members/roster';
 
 export const maxVoters = 5;
 

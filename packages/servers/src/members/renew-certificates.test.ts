@@ -1,15 +1,11 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { renewCertificate } from '@muster/client';
+import { renewCertificate } from '@muster/client/join-cluster';
 import type { MachineRole } from '@muster/core/model/access';
-import {
-  certificateStartOf,
-  createAuthorities,
-  certificateExpiryOf,
-  issueCertificates,
-  readAuthorities,
-} from '@muster/trust';
+import { createAuthorities, issueCertificates } from '@muster/trust/certificates';
+import { readAuthorities } from '@muster/trust/tokens';
+import { certificateStartOf, certificateExpiryOf } from '@muster/trust/validity';
 import { TrustedCluster } from '../../../api/src/testing/trusted-cluster.ts';
 import { publicKeyOf } from '../../../trust/src/keys.ts';
 import { tlsPaths } from '../../../host/src/config/membership.ts';

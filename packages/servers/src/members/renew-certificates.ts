@@ -1,18 +1,16 @@
 import { createReadStream } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { renewCertificate } from '@muster/client';
+import { renewCertificate } from '@muster/client/join-cluster';
 import type { AccessRegistry } from '@muster/core/interfaces/access';
 import type { CaKeyPair } from '@muster/core/model/access';
 import { ConflictError, tryOrNull } from '@muster/core/runtime/errors';
-import { readApiTls, tlsPaths, writeFileAtomically } from '@muster/host';
-import type { Membership } from '@muster/host';
-import {
-  backdateCertificate,
-  certificateStartOf,
-  caFingerprintOf,
-  isBetterCertificate,
-  isRenewalDue,
-} from '@muster/trust';
+import { tlsPaths } from '@muster/host/config/membership';
+import type { Membership } from '@muster/host/config/membership';
+import { readApiTls } from '@muster/host/config/tls-files';
+import { writeFileAtomically } from '@muster/host/state-files/atomic-file';
+import { backdateCertificate } from '@muster/trust/certificates';
+import { caFingerprintOf } from '@muster/trust/keys';
+import { certificateStartOf, isBetterCertificate, isRenewalDue } from '@muster/trust/validity';
 import { LocalEtcd } from './local-etcd.ts';
 import { saveCertificates } from './own-certificates.ts';
 

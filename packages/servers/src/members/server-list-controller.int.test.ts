@@ -1,5 +1,6 @@
 // needs: packaged-etcd
-import { MemoryIdentityStore, openRegistryOn } from '@muster/registry';
+import { MemoryIdentityStore } from '@muster/registry/fake-registry';
+import { openRegistryOn } from '@muster/registry/registry';
 import { silentLog } from '../../../registry/src/fake-registry.ts';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
 import { until } from '../../../registry/src/testing/fixture.ts';

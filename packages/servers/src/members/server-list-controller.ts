@@ -1,7 +1,8 @@
 import { warnOnce } from '@muster/core/runtime/log';
 import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
-import { isPermissionDenied } from '@muster/registry';
-import type { Roster, Watch } from '@muster/registry';
+import type { Roster } from '@muster/registry/members/roster';
+import { isPermissionDenied } from '@muster/registry/store/store';
+import type { Watch } from '@muster/registry/store/store';
 import { processLeaveRequests } from './departures.ts';
 import { EtcdMemberReconciler } from './member-changes.ts';
 import type { MemberReconcilerOptions } from './member-changes.ts';

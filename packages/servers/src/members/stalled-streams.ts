@@ -1,6 +1,7 @@
 import type { Clock } from '@muster/core/runtime/clock';
-import { ports, readFileIfPresent } from '@muster/host';
-import { runProgram } from '@muster/systemd';
+import { ports } from '@muster/host/config/membership';
+import { readFileIfPresent } from '@muster/host/state-files/atomic-file';
+import { runProgram } from '@muster/systemd/programs/run-program';
 
 // etcd's leader keeps writing to a member that has lost its power, until the socket's buffer is
 // full. That write then blocks for 10 s. If the member is removed meanwhile, etcd waits for the

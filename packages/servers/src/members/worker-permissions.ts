@@ -1,6 +1,7 @@
 import type { Revision } from '@muster/core/model/unit';
-import type { EtcdAdmin, Registry } from '@muster/registry';
-import { etcdUserOf } from '@muster/trust';
+import type { EtcdAdmin } from '@muster/registry/members/etcd-admin';
+import type { Registry } from '@muster/registry/registry';
+import { etcdUserOf } from '@muster/trust/names';
 
 interface Parts {
   readonly admin: Pick<EtcdAdmin, 'users'>;

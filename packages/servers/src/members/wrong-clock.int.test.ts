@@ -6,15 +6,12 @@ import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
 import type { Authorities } from '@muster/core/model/access';
-import { openEtcdAdmin, openRegistryOn } from '@muster/registry';
-import {
-  createAuthorities,
-  certificateExpiryOf,
-  storeClusterAuthorities,
-  issueFirstServerCerts,
-} from '@muster/trust';
+import { openEtcdAdmin } from '@muster/registry/members/etcd-admin';
+import { openRegistryOn } from '@muster/registry/registry';
+import { createAuthorities, storeClusterAuthorities, issueFirstServerCerts } from '@muster/trust/certificates';
+import { certificateExpiryOf } from '@muster/trust/validity';
 import { MemoryIdentityStore, silentLog } from '../../../registry/src/fake-registry.ts';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
 import { tlsPaths, serviceUrl } from '../../../host/src/config/membership.ts';

@@ -1,7 +1,7 @@
 import type { EtcdIdentityRecord } from '@muster/core/interfaces/local-state';
 import type { RestoreIdentity } from '@muster/core/recovery/notice';
-import { EtcdIdentityFile } from '@muster/host';
-import { lastActedOnRevision } from '@muster/registry';
+import { EtcdIdentityFile } from '@muster/host/state-files/store-identity-file';
+import { lastActedOnRevision } from '@muster/registry/view/store-identity';
 
 interface RestoredStore {
   readonly clusterId: string;

@@ -4,7 +4,7 @@ import type { AddressInfo, Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext, runInThisContext } from 'node:vm';
-import { createAuthorities } from '@muster/trust';
+import { createAuthorities } from '@muster/trust/certificates';
 import { fetchEtcdReport, sendRestoreNotice } from './ask-machines.ts';
 import type { MachineCallOptions } from './ask-machines.ts';
 

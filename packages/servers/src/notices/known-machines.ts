@@ -9,8 +9,10 @@ import type { Machine } from '@muster/core/model/machine';
 import { quorumStatusOf } from '@muster/core/recovery/servers';
 import type { ServerSurvey } from '@muster/core/recovery/servers';
 import type { JsonFields } from '@muster/core/text/json-fields';
-import { certificateHostOfUrl, serviceUrl, recordFile } from '@muster/host';
-import type { StateFile } from '@muster/host';
+import { serviceUrl } from '@muster/host/config/membership';
+import { certificateHostOfUrl } from '@muster/host/machine/advertised-url';
+import { recordFile } from '@muster/host/state-files/state-file';
+import type { StateFile } from '@muster/host/state-files/state-file';
 
 export interface MachineAddress {
   readonly id: string;

@@ -2,8 +2,9 @@ import { mkdir, readFile, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { RestoreNotice, SignedRestoreNotice } from '@muster/core/recovery/notice';
 import type { JsonFields } from '@muster/core/text/json-fields';
-import { tlsPaths, recordFile } from '@muster/host';
-import type { StateFile } from '@muster/host';
+import { tlsPaths } from '@muster/host/config/membership';
+import { recordFile } from '@muster/host/state-files/state-file';
+import type { StateFile } from '@muster/host/state-files/state-file';
 import { verifyRestoreNotice } from './signed-notice.ts';
 
 /** A restore notice whose signature has been verified. */

@@ -2,9 +2,10 @@
 // suite: nightly
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { createApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
 import type { RestoreNotice } from '@muster/core/recovery/notice';
-import { sharedMachineTlsName, createKey, serverUrl } from '@muster/trust';
+import { createKey } from '@muster/trust/keys';
+import { sharedMachineTlsName, serverUrl } from '@muster/trust/names';
 import { encodeIdentity } from '../../../registry/src/records/access-codec.ts';
 import { encodeRestore } from '../../../registry/src/records/restore-codec.ts';
 import { get, singleKeyRange, put } from '../../../registry/src/store/store.ts';

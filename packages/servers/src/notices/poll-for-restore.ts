@@ -1,8 +1,8 @@
 import { join } from 'node:path';
-import { recordFile } from '@muster/host';
+import { recordFile } from '@muster/host/state-files/state-file';
+import type { StateFile } from '@muster/host/state-files/state-file';
 import { isSameRestore } from '@muster/core/recovery/notice';
 import type { RestoreIdentity } from '@muster/core/recovery/notice';
-import type { StateFile } from '@muster/host';
 import { fetchEtcdReport, maxConcurrentCalls } from './ask-machines.ts';
 import type { MachineCallOptions, VerifiedEtcdReport } from './ask-machines.ts';
 import type { VerifiedNotice } from './notice-files.ts';

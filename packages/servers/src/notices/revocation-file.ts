@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { recordFile } from '@muster/host';
+import { recordFile } from '@muster/host/state-files/state-file';
+import type { StateFile } from '@muster/host/state-files/state-file';
 import type { Identity } from '@muster/core/model/access';
 import type { Revocation } from '@muster/core/recovery/notice';
 import type { JsonFields } from '@muster/core/text/json-fields';
-import type { StateFile } from '@muster/host';
 
 /** A serial number has no room for the generation after this one. */
 const lastGeneration = 2 ** 32 - 1;

@@ -1,5 +1,5 @@
 import { sign } from 'node:crypto';
-import { createAuthorities } from '@muster/trust';
+import { createAuthorities } from '@muster/trust/certificates';
 import { noticeNumber } from '../testing/machine-answers.ts';
 import { signRestoreNotice, verifyRestoreNotice } from './signed-notice.ts';
 

@@ -11,15 +11,15 @@ import type { DueEtcdMaintenance } from '@muster/core/recovery/server-health';
 import type { ServerSurvey } from '@muster/core/recovery/servers';
 import { messageOf } from '@muster/core/runtime/errors';
 import type { Log } from '@muster/core/runtime/log';
-import { hostOfEndpoint, openEtcdAdmin, openRegistryOn } from '@muster/registry';
-import type {
-  PolledEtcdMember,
-  EtcdAdmin,
-  MemberStatus,
-  RaftMember,
-  Registry,
-} from '@muster/registry';
-import { createAuthorities, issueFirstServerCerts } from '@muster/trust';
+import { hostOfEndpoint } from '@muster/registry/etcd/member-probe';
+import { openEtcdAdmin } from '@muster/registry/members/etcd-admin';
+import type { EtcdAdmin } from '@muster/registry/members/etcd-admin';
+import type { MemberStatus } from '@muster/registry/members/etcd-maintenance';
+import type { PolledEtcdMember } from '@muster/registry/members/member-survey';
+import type { RaftMember } from '@muster/registry/members/raft-members';
+import { openRegistryOn } from '@muster/registry/registry';
+import type { Registry } from '@muster/registry/registry';
+import { createAuthorities, issueFirstServerCerts } from '@muster/trust/certificates';
 import { MemoryIdentityStore, silentLog } from '../../../registry/src/fake-registry.ts';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
 import { packagedEtcd } from '../../../registry/src/testing/packaged-etcd.ts';

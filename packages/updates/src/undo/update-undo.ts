@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { uptime } from 'node:os';
-import { writeFileAtomically } from '@muster/host';
-import type { Environment } from '@muster/host';
-import { runProgram } from '@muster/systemd';
+import type { Environment } from '@muster/host/config/config-sources';
+import { writeFileAtomically } from '@muster/host/state-files/atomic-file';
+import { runProgram } from '@muster/systemd/programs/run-program';
 import base from './base.pl' with { type: 'text' };
 import grub from './grub.pl' with { type: 'text' };
 import guard from './guard.pl' with { type: 'text' };

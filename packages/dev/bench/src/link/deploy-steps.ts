@@ -1,5 +1,5 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { ports } from '@muster/host';
+import { ports } from '@muster/host/config/membership';
 import { installation } from '@muster/lab/fixtures/fresh-machines';
 import { serveNpmRegistry } from '@muster/lab/fixtures/npm-registry';
 import type { NpmRegistry } from '@muster/lab/fixtures/npm-registry';

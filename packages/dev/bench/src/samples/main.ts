@@ -1,9 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { usageHistoryShape } from '@muster/core/model/usage-history';
-import { createClock } from '@muster/host';
-import { EtcdStore, MemoryIdentityStore, openRegistryOn } from '@muster/registry';
-import { createProjectLookup, UsageSampler } from '@muster/telemetry';
+import { createClock } from '@muster/host/runtime/clock';
+import { EtcdStore } from '@muster/registry/etcd/etcd-store';
+import { MemoryIdentityStore } from '@muster/registry/fake-registry';
+import { openRegistryOn } from '@muster/registry/registry';
+import { createProjectLookup } from '@muster/telemetry/unit-projects';
+import { UsageSampler } from '@muster/telemetry/usage-sampler';
 import { noLog } from '../scale/simulated-machine.ts';
 
 /* This program runs musterd's sampler alone, on a lab machine's cgroups and etcd, with a faster clock. */

@@ -5,20 +5,20 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseEnv } from 'node:util';
 import type { Identity } from '@muster/core/model/access';
-import { serviceUrl, writeMembership } from '@muster/host';
+import { serviceUrl } from '@muster/host/config/membership';
+import { writeMembership } from '@muster/host/state-files/membership-file';
 import { waitFor } from '@muster/lab/lab';
 import { fetchMetrics } from '@muster/lab/prometheus';
 import type { Samples } from '@muster/lab/prometheus';
-import { MemoryIdentityStore, openEtcdAdmin, openRegistryOn } from '@muster/registry';
-import { packagedEtcd } from '@muster/registry/testing';
-import { LocalEtcd, ensureMachineKey, saveCertificates } from '@muster/servers';
-import {
-  createAuthorities,
-  etcdUserOf,
-  firstServerIdentity,
-  issueCertificates,
-  publicKeyOf,
-} from '@muster/trust';
+import { MemoryIdentityStore } from '@muster/registry/fake-registry';
+import { openEtcdAdmin } from '@muster/registry/members/etcd-admin';
+import { openRegistryOn } from '@muster/registry/registry';
+import { packagedEtcd } from '@muster/registry/testing/etcd';
+import { LocalEtcd } from '@muster/servers/members/local-etcd';
+import { ensureMachineKey, saveCertificates } from '@muster/servers/members/own-certificates';
+import { createAuthorities, firstServerIdentity, issueCertificates } from '@muster/trust/certificates';
+import { publicKeyOf } from '@muster/trust/keys';
+import { etcdUserOf } from '@muster/trust/names';
 import type { Endings } from './endings.ts';
 import { etcdTlsOf } from './member-parts.ts';
 import type { Member } from './member-parts.ts';

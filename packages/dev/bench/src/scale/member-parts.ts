@@ -1,19 +1,22 @@
 import { createHash } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
-import { CredentialInstaller, AddressRecordWatcher } from '@muster/agent';
-import { createApiClient } from '@muster/client';
+import { AddressRecordWatcher } from '@muster/agent/act/own-addresses';
+import { CredentialInstaller } from '@muster/agent/credentials/credential-controller';
+import { createApiClient } from '@muster/client/client';
 import { makeManifest } from '@muster/core/files/manifest';
 import type { Clock } from '@muster/core/runtime/clock';
 import type { Log } from '@muster/core/runtime/log';
-import { MemoryBundleStore } from '@muster/files';
-import type { IssuedCertificates } from '@muster/protocol';
-import { assignedBundles, LocalBundleManager, bundleDigestsInText } from '@muster/provision';
-import type { RemoteBundleReader } from '@muster/provision';
-import type { MemoryAssignmentStore, Registry } from '@muster/registry';
+import { MemoryBundleStore } from '@muster/files/store/memory-bundle-store';
+import type { IssuedCertificates } from '@muster/protocol/bodies';
+import type { RemoteBundleReader } from '@muster/provision/files/bundle-parts';
+import { assignedBundles, bundleDigestsInText } from '@muster/provision/files/bundles-in-use';
+import { LocalBundleManager } from '@muster/provision/files/machine-bundles';
+import type { MemoryAssignmentStore } from '@muster/registry/fake-registry';
+import type { Registry } from '@muster/registry/registry';
 import { MemoryCredentialFiles } from '@muster/sim/in-memory/credential-files';
 import { memoryUnitHost } from '@muster/sim/in-memory/unit-host';
-import type { FakeSystemd } from '@muster/systemd';
-import { serverName } from '@muster/trust';
+import type { FakeSystemd } from '@muster/systemd/fake/fake';
+import { serverName } from '@muster/trust/names';
 
 /** A machine has this after `musterctl init` or `join`. */
 export interface Member {

@@ -1,5 +1,5 @@
-import { Planner } from '@muster/scheduler';
-import type { Plan } from '@muster/scheduler';
+import type { Plan } from '@muster/scheduler/placement/plan';
+import { Planner } from '@muster/scheduler/planner/planner';
 import type { Row } from '../row.ts';
 import { ClusterInMemory } from './cluster-in-memory.ts';
 

@@ -1,17 +1,17 @@
 import { setMaxListeners } from 'node:events';
-import { Agent, AssignmentCache } from '@muster/agent';
+import { Agent } from '@muster/agent/agent';
+import { AssignmentCache } from '@muster/agent/outages/assignment-cache';
 import type { Log } from '@muster/core/runtime/log';
-import { MemoryBundleStore } from '@muster/files';
-import { serviceUrl } from '@muster/host';
-import {
-  MemoryAssignmentStore,
-  MemoryIdentityStore,
-  MemoryLeaseStore,
-  EtcdStore,
-  openRegistryOn,
-} from '@muster/registry';
-import type { MachineSelfReport, Registry, Store } from '@muster/registry';
-import { FakeProber, MemoryCheckpointStore } from '@muster/systemd';
+import { MemoryBundleStore } from '@muster/files/store/memory-bundle-store';
+import { serviceUrl } from '@muster/host/config/membership';
+import { EtcdStore } from '@muster/registry/etcd/etcd-store';
+import { MemoryAssignmentStore, MemoryIdentityStore, MemoryLeaseStore } from '@muster/registry/fake-registry';
+import type { MachineSelfReport } from '@muster/registry/presence/presence-record';
+import { openRegistryOn } from '@muster/registry/registry';
+import type { Registry } from '@muster/registry/registry';
+import type { Store } from '@muster/registry/store/store';
+import { FakeProber } from '@muster/systemd/fake/fake-prober';
+import { MemoryCheckpointStore } from '@muster/systemd/fake/memory-checkpoint-store';
 import { architecture, etcdTlsOf, memberParts, programBundle } from './member-parts.ts';
 import type { Member } from './member-parts.ts';
 import { SimulatedSystemd } from './simulated-systemd.ts';

@@ -1,7 +1,7 @@
 import type { LoadedUnit } from '@muster/core/interfaces/systemd';
 import type { Clock } from '@muster/core/runtime/clock';
 import type { Random } from '@muster/sim/random';
-import { FakeSystemd } from '@muster/systemd';
+import { FakeSystemd } from '@muster/systemd/fake/fake';
 import { Turns } from './turns.ts';
 
 /** How the units of a simulated systemd behave. Changes apply from the next start on. */

@@ -1,5 +1,5 @@
 import { sleeper } from '@muster/lab/cluster';
-import type { UnitWriteRequest } from '@muster/protocol';
+import type { UnitWriteRequest } from '@muster/protocol/bodies';
 import { zones } from './simulated-machine.ts';
 
 /** The units of one case, and a check of their placement. */

@@ -5,8 +5,11 @@ import { createSecureContext } from 'node:tls';
 import { createPeers, peerKeepAliveMs } from '@muster/control/common/peers';
 import type { TlsMaterial } from '@muster/control/common/peers';
 import { collectUsage } from '@muster/control/use/collect-usage';
-import { MemoryStore, openFakeRegistry } from '@muster/registry';
-import { createAuthorities, createKey, issueFirstServerCerts, machineDnsName } from '@muster/trust';
+import { openFakeRegistry } from '@muster/registry/fake-registry';
+import { MemoryStore } from '@muster/registry/memory/memory-store';
+import { createAuthorities, issueFirstServerCerts } from '@muster/trust/certificates';
+import { createKey } from '@muster/trust/keys';
+import { machineDnsName } from '@muster/trust/names';
 import type { Row } from '../row.ts';
 import { clock } from './simulator.ts';
 

@@ -3,7 +3,7 @@ import { bumpRestartCounter, bumpRestartsOnMachines } from '@muster/core/model/r
 import { isActive } from '@muster/core/status/activity';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
-import { FakeContainers } from '@muster/systemd';
+import { FakeContainers } from '@muster/systemd/fake/fake-containers';
 
 jest.setTimeout(120_000);
 

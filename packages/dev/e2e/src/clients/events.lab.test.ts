@@ -1,7 +1,7 @@
-import { streamEventsWithRetry } from '@muster/client';
+import { streamEventsWithRetry } from '@muster/client/resume-events';
 import { Cluster, sleeper } from '@muster/lab/cluster';
 import { waitFor } from '@muster/lab/lab';
-import type { EventBody } from '@muster/protocol';
+import type { EventBody } from '@muster/protocol/schemas/event';
 
 jest.setTimeout(300_000);
 

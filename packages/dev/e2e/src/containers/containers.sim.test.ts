@@ -1,6 +1,6 @@
 import { requestDrain } from '@muster/control/machines/write-maintenance';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
-import { FakeContainers } from '@muster/systemd';
+import { FakeContainers } from '@muster/systemd/fake/fake-containers';
 
 const web = (tag: string): string => `[Container]\nImage=web:${tag}\n`;
 const sleeper = '[Service]\nExecStart=/bin/sleep infinity\n';

@@ -1,6 +1,6 @@
 import { findClusterProblems } from '@muster/control/problems/find-problems';
-import { createExplainer } from '@muster/scheduler';
-import { FakeContainers } from '@muster/systemd';
+import { createExplainer } from '@muster/scheduler/explain/explainer';
+import { FakeContainers } from '@muster/systemd/fake/fake-containers';
 import { ProjectCluster } from '../projects/project-cluster.ts';
 import type { Units } from '../projects/project-cluster.ts';
 

@@ -1,7 +1,7 @@
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
 import { offlineMs } from '@muster/sim/in-memory/musterd';
-import { FakeContainers } from '@muster/systemd';
+import { FakeContainers } from '@muster/systemd/fake/fake-containers';
 
 const container = (more = ''): string => `[Container]\nImage=web:1\nSecret=db,type=env\n${more}\n`;
 

@@ -1,10 +1,10 @@
 import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import type { StorageAnswer } from '@muster/agent';
+import type { StorageAnswer } from '@muster/agent/prepare/empty-start-guard';
 import type { Assignment } from '@muster/core/model/assignment';
 import type { AwaitedData } from '@muster/core/model/backup-group';
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import { BackedUpUnitStartMarkers } from '@muster/data/machine';
+import { BackedUpUnitStartMarkers } from '@muster/data/machine/start-markers';
 import { noOpTask } from '../../../../agent/src/decide/unit-task.ts';
 import { EmptyStartGuard } from '../../../../agent/src/prepare/empty-start-guard.ts';
 import { silentLog } from '../../../../registry/src/fake-registry.ts';

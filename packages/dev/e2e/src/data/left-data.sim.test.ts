@@ -1,6 +1,6 @@
 import { planMetadata } from '@muster/control/machines/plan-metadata';
 import { renderLeftData } from '@muster/control/render/left-data';
-import { createExplainer } from '@muster/scheduler';
+import { createExplainer } from '@muster/scheduler/explain/explainer';
 import { ProjectCluster, service } from '../projects/project-cluster.ts';
 
 jest.setTimeout(120_000);

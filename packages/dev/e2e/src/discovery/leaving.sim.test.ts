@@ -1,6 +1,7 @@
 import { bumpRestartCounter } from '@muster/core/model/restart-counters';
 import { buildHostNameTable } from '@muster/core/names/name-table';
-import type { MemoryStore, Watch } from '@muster/registry';
+import type { MemoryStore } from '@muster/registry/memory/memory-store';
+import type { Watch } from '@muster/registry/store/store';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
 

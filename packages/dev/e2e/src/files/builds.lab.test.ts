@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { Cluster } from '@muster/lab/cluster';
 import { putFiles, untilPrinted } from '@muster/lab/fixtures/podman-cluster';
 import { longLease } from '@muster/lab/lab';
-import { writeFiles } from '@muster/project-files/testing';
+import { writeFiles } from '@muster/project-files/testing/write-files';
 
 // The tests share one project, and build on each other.
 

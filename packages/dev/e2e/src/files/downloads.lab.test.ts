@@ -8,7 +8,7 @@ import { serveNpmRegistry } from '@muster/lab/fixtures/npm-registry';
 import type { NpmRegistry } from '@muster/lab/fixtures/npm-registry';
 import { longLease } from '@muster/lab/lab';
 import { repository, sh } from '@muster/lab/packages';
-import { writeFiles } from '@muster/project-files/testing';
+import { writeFiles } from '@muster/project-files/testing/write-files';
 
 jest.setTimeout(240_000);
 

@@ -6,7 +6,7 @@ import type { BundleMountHost } from '@muster/core/interfaces/bundle-store';
 import { describeDownload } from '@muster/core/model/unit-state';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 import { offlineMs } from '@muster/sim/in-memory/musterd';
-import { FakeContainers } from '@muster/systemd';
+import { FakeContainers } from '@muster/systemd/fake/fake-containers';
 import { FakeSupply } from './fake-supply.ts';
 
 const bundle = (size: number): Manifest =>

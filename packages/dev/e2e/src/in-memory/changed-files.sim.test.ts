@@ -1,5 +1,5 @@
 import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
-import { createExplainer } from '@muster/scheduler';
+import { createExplainer } from '@muster/scheduler/explain/explainer';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 
 const sleeper = '[Service]\nExecStart=/bin/sleep infinity\n';

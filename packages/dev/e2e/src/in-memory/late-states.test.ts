@@ -1,16 +1,14 @@
 import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import {
-  MemoryAssignmentStore,
-  MemoryIdentityStore,
-  MemoryLeaseStore,
-  MemoryStore,
-  openRegistryOn,
-} from '@muster/registry';
-import type { Store } from '@muster/registry';
+import { MemoryAssignmentStore, MemoryIdentityStore, MemoryLeaseStore } from '@muster/registry/fake-registry';
+import { MemoryStore } from '@muster/registry/memory/memory-store';
+import { openRegistryOn } from '@muster/registry/registry';
+import type { Store } from '@muster/registry/store/store';
 import { runMusterd } from '@muster/sim/in-memory/musterd';
-import { FakeProber, FakeSystemd, MemoryCheckpointStore } from '@muster/systemd';
+import { FakeSystemd } from '@muster/systemd/fake/fake';
+import { FakeProber } from '@muster/systemd/fake/fake-prober';
+import { MemoryCheckpointStore } from '@muster/systemd/fake/memory-checkpoint-store';
 
 const silent = (): void => undefined;
 const log = { debug: silent, info: silent, warn: silent, error: silent };

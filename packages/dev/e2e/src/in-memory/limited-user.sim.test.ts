@@ -1,8 +1,10 @@
 import { StoreUntrustedError } from '@muster/core/runtime/errors';
 import { clusterProblemsOf } from '@muster/core/status/problems';
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import { MemoryIdentityStore, MemoryStore, openRegistryOn } from '@muster/registry';
-import type { Registry } from '@muster/registry';
+import { MemoryIdentityStore } from '@muster/registry/fake-registry';
+import { MemoryStore } from '@muster/registry/memory/memory-store';
+import { openRegistryOn } from '@muster/registry/registry';
+import type { Registry } from '@muster/registry/registry';
 import { translateEtcdError } from '../../../../registry/src/etcd/etcd-errors.ts';
 import { silentLog } from '../../../../registry/src/fake-registry.ts';
 import type { Store } from '../../../../registry/src/store/store.ts';

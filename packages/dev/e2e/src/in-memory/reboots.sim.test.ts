@@ -4,8 +4,8 @@ import { writeUpdateGroup } from '@muster/control/updates/write-group';
 import type { RebootTask } from '@muster/core/model/maintenance';
 import { recordVersion } from '@muster/core/model/releases';
 import type { MachineOsStatus } from '@muster/core/model/update';
-import type { UpdateGroupPatch, OsUpdatesBody } from '@muster/protocol';
-import { createExplainer } from '@muster/scheduler';
+import type { UpdateGroupPatch, OsUpdatesBody } from '@muster/protocol/bodies';
+import { createExplainer } from '@muster/scheduler/explain/explainer';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 
 /** A machine without units, which is played by writing its presence. */

@@ -1,6 +1,6 @@
 import type { LoadedUnit } from '@muster/core/interfaces/systemd';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
-import { FakeSystemd } from '@muster/systemd';
+import { FakeSystemd } from '@muster/systemd/fake/fake';
 
 const listMs = 1500;
 const always = '[Service]\nExecStart=/bin/sleep infinity\nRestart=always\n';

@@ -1,7 +1,8 @@
 import type { DesiredState } from '@muster/core/model/unit';
 import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import { eventKey, MemoryStore } from '@muster/registry';
+import { MemoryStore } from '@muster/registry/memory/memory-store';
+import { eventKey } from '@muster/registry/store/store';
 import { SimEtcd } from '@muster/sim/cluster/etcd';
 import { SimMachine } from '@muster/sim/cluster/machine';
 import { Network } from '@muster/sim/cluster/network';

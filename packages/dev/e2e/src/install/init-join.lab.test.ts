@@ -7,7 +7,7 @@ import { askExampleWeb, putExampleWeb } from '@muster/lab/fixtures/example-web';
 import { FreshMachines } from '@muster/lab/fixtures/fresh-machines';
 import { Lab, untilText } from '@muster/lab/lab';
 import { sequenceIn } from '@muster/lab/testing/sequence';
-import { issueFirstServerCerts } from '@muster/trust';
+import { issueFirstServerCerts } from '@muster/trust/certificates';
 
 jest.setTimeout(400_000);
 

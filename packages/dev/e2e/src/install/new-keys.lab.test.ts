@@ -9,7 +9,8 @@ import type { Authorities } from '@muster/core/model/access';
 import { killAfterEachStep } from '@muster/lab/fixtures/fresh-machines';
 import { Lab, untilText } from '@muster/lab/lab';
 import { sequenceIn } from '@muster/lab/testing/sequence';
-import { createKey, firstServerIdentity, issueCertificates, publicKeyOf } from '@muster/trust';
+import { firstServerIdentity, issueCertificates } from '@muster/trust/certificates';
+import { createKey, publicKeyOf } from '@muster/trust/keys';
 import { RestoreLab } from './restore-lab.ts';
 
 // The tests follow one cluster, whose units must keep their processes from the first to the last.

@@ -1,4 +1,4 @@
-import { createExplainer } from '@muster/scheduler';
+import { createExplainer } from '@muster/scheduler/explain/explainer';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 
 const [job, app] = ['migrate.service', 'app.service'];

@@ -4,7 +4,7 @@ import { Cluster } from '@muster/lab/cluster';
 import { AptRepository } from '@muster/lab/fixtures/apt-repository';
 import { Outside } from '@muster/lab/fixtures/outside';
 import { Lab, untilText, waitFor } from '@muster/lab/lab';
-import type { OsUpdatesBody } from '@muster/protocol';
+import type { OsUpdatesBody } from '@muster/protocol/bodies';
 
 jest.setTimeout(600_000);
 

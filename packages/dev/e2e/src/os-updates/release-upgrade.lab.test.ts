@@ -8,7 +8,7 @@ import { balancerConfig } from '@muster/lab/fixtures/site-programs';
 import { Lab, untilText, waitFor } from '@muster/lab/lab';
 import { sh } from '@muster/lab/packages';
 import { sequenceIn } from '@muster/lab/testing/sequence';
-import type { OsUpdatesBody } from '@muster/protocol';
+import type { OsUpdatesBody } from '@muster/protocol/bodies';
 import { mirrorNextRelease } from '../packaging/debian-mirror.ts';
 import { Laptop } from '../setup/laptop.ts';
 

@@ -6,7 +6,7 @@ import { writing } from '@muster/lab/fixtures/fake-os';
 import { Outside } from '@muster/lab/fixtures/outside';
 import type { Program } from '@muster/lab/fixtures/outside';
 import { Lab, untilText, waitFor } from '@muster/lab/lab';
-import type { OsUpdatesBody } from '@muster/protocol';
+import type { OsUpdatesBody } from '@muster/protocol/bodies';
 import { PageCommands } from '../install/page-commands.ts';
 
 jest.setTimeout(900_000);

@@ -5,8 +5,8 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { sh } from '@muster/lab/packages';
-import { runProgram } from '@muster/systemd';
-import { undoProgram } from '@muster/updates/undo';
+import { runProgram } from '@muster/systemd/programs/run-program';
+import { undoProgram } from '@muster/updates/undo/update-undo';
 import buildPackages from './undo-packages.sh' with { type: 'text' };
 
 /* The undo program and the real dpkg run in a chroot with Debian 13, on an ext4 of its own. */

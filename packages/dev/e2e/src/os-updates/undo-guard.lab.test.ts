@@ -2,7 +2,7 @@
 // needs: root:trixie
 // lab: 240 s
 import { Lab, untilText } from '@muster/lab/lab';
-import { undoProgram } from '@muster/updates/undo';
+import { undoProgram } from '@muster/updates/undo/update-undo';
 
 /*
  * The guard runs on a real systemd, beside a stand-in for musterd, which reaches its cluster while

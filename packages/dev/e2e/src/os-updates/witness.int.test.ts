@@ -1,6 +1,6 @@
 // needs: lab apt nft
-import { runProgram } from '@muster/systemd';
-import { undoProgram } from '@muster/updates/undo';
+import { runProgram } from '@muster/systemd/programs/run-program';
+import { undoProgram } from '@muster/updates/undo/update-undo';
 import script from './witness-network.sh' with { type: 'text' };
 
 jest.setTimeout(120_000);

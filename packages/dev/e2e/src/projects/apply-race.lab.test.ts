@@ -4,7 +4,7 @@
 import { Cluster } from '@muster/lab/cluster';
 import { UnitRepository } from '@muster/lab/fixtures/unit-repository';
 import { longLease, waitFor } from '@muster/lab/lab';
-import type { ProjectApplyRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol/bodies';
 import { holdApply } from './held-apply.ts';
 
 jest.setTimeout(300_000);

@@ -1,4 +1,4 @@
-import type { ProjectApplyRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol/bodies';
 import { detectDrift } from '../../../../musterctl/deploy/src/sync/drift.ts';
 import type { Drift } from '../../../../musterctl/deploy/src/sync/drift.ts';
 import { ProjectCluster, service, template } from './project-cluster.ts';

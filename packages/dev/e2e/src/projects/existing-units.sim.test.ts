@@ -4,8 +4,9 @@ import { join } from 'node:path';
 import { requestDrain } from '@muster/control/machines/write-maintenance';
 import { withIdleTemplateWarnings } from '@muster/deploy/projects/idle-templates';
 import { requestedUnits } from '@muster/deploy/projects/project-change';
-import { readUnitDirectories, selectDeployment } from '@muster/project-files';
-import { writeFiles } from '@muster/project-files/testing';
+import { readUnitDirectories } from '@muster/project-files/directory/read-directory';
+import { selectDeployment } from '@muster/project-files/environments/select-environment';
+import { writeFiles } from '@muster/project-files/testing/write-files';
 import { ProjectCluster } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';
 

@@ -3,8 +3,8 @@ import { requestDrain } from '@muster/control/machines/write-maintenance';
 import { retryFailedChange } from '@muster/control/rolling-updates/retry-change';
 import { waitForUnits } from '@muster/control/units/wait';
 import { writeUnits } from '@muster/control/units/write-units';
-import type { UnitWriteRequest, UnitWriteResultBody } from '@muster/protocol';
-import { createExplainer } from '@muster/scheduler';
+import type { UnitWriteRequest, UnitWriteResultBody } from '@muster/protocol/bodies';
+import { createExplainer } from '@muster/scheduler/explain/explainer';
 import { fileOf, ProjectCluster, service, template } from './project-cluster.ts';
 
 // The effects of users' requests while a change has failed, and the reports of their waits.

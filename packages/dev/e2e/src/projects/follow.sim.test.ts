@@ -4,8 +4,8 @@ import { renderProjects, renderRevisions } from '@muster/control/projects/render
 import { recordProjectSource, removeProjectSource } from '@muster/control/projects/write-source';
 import { isCommitUndone } from '@muster/core/projects/commit-fate';
 import { describeFollowedSource } from '@muster/core/status/follow-phrase';
-import type { ProjectSourceRequest } from '@muster/protocol';
-import { createExplainer } from '@muster/scheduler';
+import type { ProjectSourceRequest } from '@muster/protocol/bodies';
+import { createExplainer } from '@muster/scheduler/explain/explainer';
 import { nextSyncNotes } from '../../../../musterctl/deploy/src/projects/follow-notes.ts';
 import type { ChangeByHand } from '../../../../musterctl/deploy/src/projects/follow-notes.ts';
 import {

@@ -1,7 +1,7 @@
 import { findClusterProblems } from '@muster/control/problems/find-problems';
 import type { TimerJobRun } from '@muster/core/model/timer';
 import { clusterProblemsOf } from '@muster/core/status/problems';
-import { createExplainer } from '@muster/scheduler';
+import { createExplainer } from '@muster/scheduler/explain/explainer';
 import { ProjectCluster, service } from './project-cluster.ts';
 
 const job = 'job.service';

@@ -8,7 +8,7 @@ import type { NpmRegistry } from '@muster/lab/fixtures/npm-registry';
 import { Lab, longLease, testLabName } from '@muster/lab/lab';
 import { repository, sh } from '@muster/lab/packages';
 import { sequenceIn } from '@muster/lab/testing/sequence';
-import { writeFiles } from '@muster/project-files/testing';
+import { writeFiles } from '@muster/project-files/testing/write-files';
 
 jest.setTimeout(900_000);
 

@@ -1,5 +1,5 @@
 import { isHolder } from '@muster/core/model/assignment';
-import type { ProjectPlanBody, UnitWriteRequest } from '@muster/protocol';
+import type { ProjectPlanBody, UnitWriteRequest } from '@muster/protocol/bodies';
 import * as fc from 'fast-check';
 import { ProjectCluster, service, template } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';

@@ -1,6 +1,6 @@
 import { findClusterProblems } from '@muster/control/problems/find-problems';
 import { requestReboot } from '@muster/control/updates/write-reboot';
-import { createExplainer } from '@muster/scheduler';
+import { createExplainer } from '@muster/scheduler/explain/explainer';
 import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
 import { ProjectCluster, template } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';

@@ -1,4 +1,4 @@
-import type { RolloutBody } from '@muster/protocol';
+import type { RolloutBody } from '@muster/protocol/bodies';
 import { ProjectCluster, service, template } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';
 

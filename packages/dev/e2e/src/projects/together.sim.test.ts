@@ -2,8 +2,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { requestDrain } from '@muster/control/machines/write-maintenance';
-import { readUnitDirectories, selectDeployment } from '@muster/project-files';
-import { writeFiles } from '@muster/project-files/testing';
+import { readUnitDirectories } from '@muster/project-files/directory/read-directory';
+import { selectDeployment } from '@muster/project-files/environments/select-environment';
+import { writeFiles } from '@muster/project-files/testing/write-files';
 import { fileOf, ProjectCluster } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';
 

@@ -4,7 +4,7 @@ import { sleeper } from '@muster/lab/cluster';
 import type { Cluster } from '@muster/lab/cluster';
 import { waitFor } from '@muster/lab/lab';
 import { useSharedCluster } from '@muster/lab/testing/shared-cluster';
-import type { UnitWriteRequest } from '@muster/protocol';
+import type { UnitWriteRequest } from '@muster/protocol/bodies';
 
 jest.setTimeout(300_000);
 

@@ -3,8 +3,8 @@
 import { join } from 'node:path';
 import { readSamples } from '@muster/lab/samples/sample';
 import type { Sample } from '@muster/lab/samples/sample';
-import { restoreBundles, unpackBackup } from '../../../../cluster-backup/src/index.ts';
-import { openBundleStore } from '../../../../files/src/index.ts';
+import { restoreBundles, unpackBackup } from '../../../../cluster-backup/src/unpack.ts';
+import { openBundleStore } from '../../../../files/src/store/bundle-store.ts';
 import { stageSnapshot } from '../../../../membership/src/restore/stage-snapshot.ts';
 import type { RestoredEtcdData } from '../../../../membership/src/restore/stage-snapshot.ts';
 import {

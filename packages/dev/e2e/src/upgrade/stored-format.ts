@@ -1,6 +1,6 @@
 import { untilText } from '@muster/lab/lab';
 import type { Lab } from '@muster/lab/lab';
-import type { ClusterProblemsBody } from '@muster/protocol';
+import type { ClusterProblemsBody } from '@muster/protocol/bodies';
 
 /** Runs etcdctl against one member of etcd. */
 export type Etcdctl = (...args: readonly string[]) => Promise<string>;

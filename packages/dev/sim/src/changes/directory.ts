@@ -1,4 +1,4 @@
-import type { ProjectApplyRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol/bodies';
 import type { Operation } from '../plan.ts';
 import type { Family, Shop } from './shop.ts';
 

@@ -2,7 +2,7 @@ import { applyProject } from '@muster/control/projects/apply-project';
 import { retryFailedChange } from '@muster/control/rolling-updates/retry-change';
 import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
 import type { Clock } from '@muster/core/runtime/clock';
-import { createExplainer } from '@muster/scheduler';
+import { createExplainer } from '@muster/scheduler/explain/explainer';
 import type { Operation } from '../plan.ts';
 import type { Directory } from './directory.ts';
 

@@ -1,6 +1,6 @@
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import type { KeyEvent } from '@muster/registry';
-import { FakeSystemd } from '@muster/systemd';
+import type { KeyEvent } from '@muster/registry/store/store';
+import { FakeSystemd } from '@muster/systemd/fake/fake';
 import { Checker } from './checker.ts';
 import { DownUnits } from './down-units.ts';
 import type { Invariant } from './invariants.ts';

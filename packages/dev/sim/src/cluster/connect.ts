@@ -1,8 +1,9 @@
 import type { EtcdMember } from '@muster/core/model/update';
 import type { Clock } from '@muster/core/runtime/clock';
 import type { Log } from '@muster/core/runtime/log';
-import { FailoverStore } from '@muster/registry';
-import type { MemberConnection, Store } from '@muster/registry';
+import { FailoverStore } from '@muster/registry/store/failover-store';
+import type { MemberConnection } from '@muster/registry/store/member-choice';
+import type { Store } from '@muster/registry/store/store';
 import type { SimEtcd } from './etcd.ts';
 import { linkTo } from './link.ts';
 import type { LinkOptions } from './link.ts';

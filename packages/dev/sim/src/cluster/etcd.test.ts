@@ -1,6 +1,8 @@
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import { MemoryStore, MemberUnavailableError } from '@muster/registry';
-import type { MemberConnection, Txn } from '@muster/registry';
+import { MemoryStore } from '@muster/registry/memory/memory-store';
+import type { MemberConnection } from '@muster/registry/store/member-choice';
+import { MemberUnavailableError } from '@muster/registry/store/store';
+import type { Txn } from '@muster/registry/store/store';
 import { SimEtcd } from './etcd.ts';
 import { linkTo } from './link.ts';
 import { Network } from './network.ts';

@@ -1,6 +1,6 @@
 import type { Revision } from '@muster/core/model/unit';
 import type { VirtualClock } from '@muster/core/testing/virtual-clock';
-import type { MemoryStore } from '@muster/registry';
+import type { MemoryStore } from '@muster/registry/memory/memory-store';
 import { SimMember } from './member.ts';
 import type { Random } from '../random.ts';
 import type { Say } from '../trace.ts';

@@ -1,18 +1,18 @@
-import type { Agent, ShutdownWaitResult } from '@muster/agent';
+import type { Agent } from '@muster/agent/agent';
+import type { ShutdownWaitResult } from '@muster/agent/outages/machine-shutdown';
 import type { UnitCheckpoint } from '@muster/core/interfaces/local-state';
 import type { Prober } from '@muster/core/interfaces/prober';
 import type { Metadata } from '@muster/core/model/machine';
 import type { Log } from '@muster/core/runtime/log';
 import type { VirtualClock } from '@muster/core/testing/virtual-clock';
-import {
-  MemoryAssignmentStore,
-  MemoryIdentityStore,
-  MemoryLeaseStore,
-  openRegistryOn,
-} from '@muster/registry';
-import type { MemoryStore, Registry } from '@muster/registry';
-import { FakeSystemd, MemoryCheckpointStore, MemoryPortStore } from '@muster/systemd';
-import type { PerBootOsState } from '@muster/updates';
+import { MemoryAssignmentStore, MemoryIdentityStore, MemoryLeaseStore } from '@muster/registry/fake-registry';
+import type { MemoryStore } from '@muster/registry/memory/memory-store';
+import { openRegistryOn } from '@muster/registry/registry';
+import type { Registry } from '@muster/registry/registry';
+import { FakeSystemd } from '@muster/systemd/fake/fake';
+import { MemoryPortStore } from '@muster/systemd/fake/fake-ports';
+import { MemoryCheckpointStore } from '@muster/systemd/fake/memory-checkpoint-store';
+import type { PerBootOsState } from '@muster/updates/os-state-reporter';
 import { runMusterd } from '../in-memory/musterd.ts';
 import type { MusterdParts } from '../in-memory/musterd.ts';
 import { connect } from './connect.ts';

@@ -1,11 +1,16 @@
-import type { Agent } from '@muster/agent';
+import type { Agent } from '@muster/agent/agent';
 import type { Systemd } from '@muster/core/interfaces/systemd';
 import { hasLease } from '@muster/core/model/lease-term';
 import type { Clock } from '@muster/core/runtime/clock';
 import type { Log } from '@muster/core/runtime/log';
-import type { Registry } from '@muster/registry';
-import { RebootController, OsStateReporter, PackageInstaller, Rollback } from '@muster/updates';
-import type { PackageManager, PerBootOsState, UpdateUndo } from '@muster/updates';
+import type { Registry } from '@muster/registry/registry';
+import type { PackageManager } from '@muster/updates/apt/apt';
+import { OsStateReporter } from '@muster/updates/os-state-reporter';
+import type { PerBootOsState } from '@muster/updates/os-state-reporter';
+import { PackageInstaller } from '@muster/updates/package-installer';
+import { RebootController } from '@muster/updates/reboot-controller';
+import { Rollback } from '@muster/updates/rollback';
+import type { UpdateUndo } from '@muster/updates/undo/update-undo';
 
 interface SystemPartOptions {
   readonly machine: { readonly id: string; readonly bootId: string; readonly isServer: boolean };

@@ -1,8 +1,8 @@
 import type { DataMachines } from '@muster/control/data/machines';
 import type { Clock } from '@muster/core/runtime/clock';
 import { CommandFailedError } from '@muster/core/runtime/command-errors';
-import { ContactLostError, LockRefusedError } from '@muster/data';
-import type { DataScript, DataSteps } from '@muster/data';
+import { ContactLostError, LockRefusedError } from '@muster/data/operations/host';
+import type { DataScript, DataSteps } from '@muster/data/operations/host';
 import type { MemoryMachine } from '../in-memory/cluster.ts';
 import type { Random } from '../random.ts';
 import type { Say } from '../trace.ts';

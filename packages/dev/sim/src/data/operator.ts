@@ -10,7 +10,7 @@ import { writeUnits } from '@muster/control/units/write-units';
 import { wayBackOf } from '@muster/core/data/way-back';
 import type { WayBackStep } from '@muster/core/data/way-back';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
-import { chooseSnapshot } from '@muster/data';
+import { chooseSnapshot } from '@muster/data/operations/snapshots';
 import { dataUnit } from './disk.ts';
 import { clusterName } from './repository.ts';
 import { explainer } from './rig.ts';

@@ -1,5 +1,5 @@
-import { parseSnapshots } from '@muster/data';
-import type { DataSnapshot } from '@muster/data';
+import { parseSnapshots } from '@muster/data/operations/snapshots';
+import type { DataSnapshot } from '@muster/data/operations/snapshots';
 import { dataPath } from './disk.ts';
 
 export const clusterName = 'sim';

@@ -6,7 +6,7 @@ import { applyProject } from '@muster/control/projects/apply-project';
 import { writeUnits } from '@muster/control/units/write-units';
 import { canUndoDataRestore } from '@muster/core/model/data-operation';
 import type { DataOperation } from '@muster/core/model/data-operation';
-import { FakeSystemd } from '@muster/systemd';
+import { FakeSystemd } from '@muster/systemd/fake/fake';
 import type { Backup } from '../restores/restored-cluster.ts';
 import type { Outcome, SimulationOptions } from '../run.ts';
 import type { Database } from './database.ts';

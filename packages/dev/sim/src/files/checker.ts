@@ -1,6 +1,6 @@
 import type { Digest } from '@muster/core/model/bundle';
-import { bundleDigestsInText } from '@muster/provision';
-import type { KeyEvent } from '@muster/registry';
+import { bundleDigestsInText } from '@muster/provision/files/bundles-in-use';
+import type { KeyEvent } from '@muster/registry/store/store';
 import type { Disk } from './disk.ts';
 import { shown, bundlesOf } from './releases.ts';
 import type { FilesScene } from './scene.ts';

@@ -3,7 +3,7 @@ import type { ServedBundles } from '@muster/core/interfaces/bundle-store';
 import type { Digest } from '@muster/core/model/bundle';
 import type { Clock } from '@muster/core/runtime/clock';
 import { NotFoundError } from '@muster/core/runtime/errors';
-import type { MachineBundlesOptions } from '@muster/provision';
+import type { MachineBundlesOptions } from '@muster/provision/files/bundle-parts';
 import type { SimProcess } from '../cluster/process.ts';
 import type { Random } from '../random.ts';
 import type { Disk } from './disk.ts';

@@ -1,6 +1,6 @@
 import type { Digest } from '@muster/core/model/bundle';
 import type { AcmeOrderRetryState, Route } from '@muster/core/model/route';
-import type { KeyEvent } from '@muster/registry';
+import type { KeyEvent } from '@muster/registry/store/store';
 import { bundlesOf } from './releases.ts';
 
 /** The fields of records that the checkers read. Each kind has some of them. */

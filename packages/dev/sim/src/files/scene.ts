@@ -1,5 +1,5 @@
 import type { VirtualClock } from '@muster/core/testing/virtual-clock';
-import type { MemoryStore } from '@muster/registry';
+import type { MemoryStore } from '@muster/registry/memory/memory-store';
 import type { Invariant } from '../checks/invariants.ts';
 import type { Network } from '../cluster/network.ts';
 import type { Say } from '../trace.ts';

@@ -1,6 +1,6 @@
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import { MemoryStore } from '@muster/registry';
-import { FakeProber } from '@muster/systemd';
+import { MemoryStore } from '@muster/registry/memory/memory-store';
+import { FakeProber } from '@muster/systemd/fake/fake-prober';
 import type { Violation } from '../checks/invariants.ts';
 import { SimEtcd } from '../cluster/etcd.ts';
 import { SimMachine } from '../cluster/machine.ts';

@@ -1,24 +1,21 @@
-import type { Agent } from '@muster/agent';
+import type { Agent } from '@muster/agent/agent';
 import type { RestartCounters } from '@muster/core/model/restart-counters';
 import type { DesiredState, Unit } from '@muster/core/model/unit';
 import type { UnitState } from '@muster/core/model/unit-state';
 import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import {
-  eventKey,
-  MemoryAssignmentStore,
-  MemoryKeptFiles,
-  MemoryIdentityStore,
-  MemoryLeaseStore,
-  MemoryStore,
-  openFakeRegistry,
-} from '@muster/registry';
-import type { Registry } from '@muster/registry';
-import { FakeProber, FakeSystemd, MemoryCheckpointStore, MemoryPortStore } from '@muster/systemd';
+import { MemoryAssignmentStore, MemoryKeptFiles, MemoryIdentityStore, MemoryLeaseStore, openFakeRegistry } from '@muster/registry/fake-registry';
+import { MemoryStore } from '@muster/registry/memory/memory-store';
+import type { Registry } from '@muster/registry/registry';
+import { eventKey } from '@muster/registry/store/store';
+import { FakeSystemd } from '@muster/systemd/fake/fake';
+import type { FakeContainers } from '@muster/systemd/fake/fake-containers';
+import { MemoryPortStore } from '@muster/systemd/fake/fake-ports';
+import { FakeProber } from '@muster/systemd/fake/fake-prober';
+import { MemoryCheckpointStore } from '@muster/systemd/fake/memory-checkpoint-store';
 import { MemoryCredentialFiles } from './credential-files.ts';
 import { runMusterd } from './musterd.ts';
 import type { MusterdParts } from './musterd.ts';
-import type { FakeContainers } from '@muster/systemd';
 
 const log = {
   debug: (): void => undefined,

@@ -1,4 +1,4 @@
-import type { CredentialDiskStore } from '@muster/agent';
+import type { CredentialDiskStore } from '@muster/agent/credentials/local-credentials';
 
 /** The credentials of a machine in memory. Values are texts. */
 export class MemoryCredentialFiles implements CredentialDiskStore {

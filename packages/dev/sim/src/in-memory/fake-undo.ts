@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/core/runtime/clock';
-import type { UndoRefusal, UndoStatus, UpdateUndo } from '@muster/updates';
+import type { UndoRefusal, UndoStatus, UpdateUndo } from '@muster/updates/undo/update-undo';
 
 /** The real guard waits ten minutes. This is still longer than the leader waits for a machine. */
 const patienceMs = 150_000;

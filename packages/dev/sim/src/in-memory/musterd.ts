@@ -1,15 +1,14 @@
-import {
-  Agent,
-  AssignmentCache,
-  CredentialInstaller,
-  credentialFetcherForEtcd,
-  KeptUnitFileCollector,
-  OfflineStart,
-  offlineStartBlocker,
-  AddressRecordWatcher,
-  waitForUnitsAtShutdown,
-} from '@muster/agent';
-import type { CredentialDiskStore, ProxyConfigUpdater, ShutdownWaitResult } from '@muster/agent';
+import { AddressRecordWatcher } from '@muster/agent/act/own-addresses';
+import { Agent } from '@muster/agent/agent';
+import { CredentialInstaller } from '@muster/agent/credentials/credential-controller';
+import { credentialFetcherForEtcd } from '@muster/agent/credentials/local-credentials';
+import type { CredentialDiskStore } from '@muster/agent/credentials/local-credentials';
+import { AssignmentCache } from '@muster/agent/outages/assignment-cache';
+import { KeptUnitFileCollector } from '@muster/agent/outages/kept-files';
+import { waitForUnitsAtShutdown } from '@muster/agent/outages/machine-shutdown';
+import type { ShutdownWaitResult } from '@muster/agent/outages/machine-shutdown';
+import { OfflineStart, offlineStartBlocker } from '@muster/agent/outages/offline-start';
+import type { ProxyConfigUpdater } from '@muster/agent/prepare/proxy';
 import type { BundleProvider, BundleMountHost } from '@muster/core/interfaces/bundle-store';
 import type { ContainerRuntime } from '@muster/core/interfaces/containers';
 import type { LeaderCampaign } from '@muster/core/interfaces/leadership';
@@ -22,10 +21,11 @@ import type { KeptUnitFileStore } from '@muster/core/recovery/kept';
 import type { Clock } from '@muster/core/runtime/clock';
 import { DuplicateMachineError } from '@muster/core/runtime/errors';
 import type { Log } from '@muster/core/runtime/log';
-import { MemoryKeptFiles } from '@muster/registry';
-import type { MachineSelfReport, Registry } from '@muster/registry';
-import { Scheduler } from '@muster/scheduler';
-import type { SchedulerObserver, SchedulerOptions } from '@muster/scheduler';
+import { MemoryKeptFiles } from '@muster/registry/fake-registry';
+import type { MachineSelfReport } from '@muster/registry/presence/presence-record';
+import type { Registry } from '@muster/registry/registry';
+import { Scheduler } from '@muster/scheduler/leader/scheduler';
+import type { SchedulerObserver, SchedulerOptions } from '@muster/scheduler/leader/scheduler-options';
 
 /** The default of `machine.ttl`. */
 const ttlSeconds = 8;

@@ -1,5 +1,5 @@
 import type { BundleMountHost } from '@muster/core/interfaces/bundle-store';
-import type { FakeSystemd } from '@muster/systemd';
+import type { FakeSystemd } from '@muster/systemd/fake/fake';
 
 /** Returns the host of a systemd in memory, on which bundles can be mounted anywhere. */
 export function memoryUnitHost(systemd: () => Pick<FakeSystemd, 'texts'>): BundleMountHost {

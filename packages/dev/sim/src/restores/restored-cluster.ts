@@ -2,7 +2,7 @@ import { previewRestoreAcceptance } from '@muster/core/acceptance/preview';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { RestoreHoldState, Restore } from '@muster/core/recovery/restore';
 import { keptCopies } from '@muster/core/status/kept-copies';
-import type { MemoryStore } from '@muster/registry';
+import type { MemoryStore } from '@muster/registry/memory/memory-store';
 import { MemoryCluster } from '../in-memory/cluster.ts';
 import type { MemoryMachine } from '../in-memory/cluster.ts';
 

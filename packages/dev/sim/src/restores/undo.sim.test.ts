@@ -2,8 +2,8 @@
 import { applyProject } from '@muster/control/projects/apply-project';
 import { destroyUnits } from '@muster/control/units/destroy-units';
 import { previewRestoreAcceptance } from '@muster/core/acceptance/preview';
-import type { ProjectApplyRequest } from '@muster/protocol';
-import { createExplainer } from '@muster/scheduler';
+import type { ProjectApplyRequest } from '@muster/protocol/bodies';
+import { createExplainer } from '@muster/scheduler/explain/explainer';
 import { RestoredCluster } from './restored-cluster.ts';
 import type { Backup } from './restored-cluster.ts';
 

@@ -1,4 +1,4 @@
-import type { CertificateIssuers } from '@muster/ingress';
+import type { CertificateIssuers } from '@muster/ingress/certificates/issuers';
 import type { Random } from '../random.ts';
 import type { RoutesScene } from './scene.ts';
 

@@ -1,5 +1,5 @@
 import { isSurgeName, withoutSurgePrefix } from '@muster/core/unit-file/surge-name';
-import { backendNameOf } from '@muster/ingress';
+import { backendNameOf } from '@muster/ingress/haproxy/tables';
 import { serversOf } from './haproxy.ts';
 import type { RoutesScene, Site } from './scene.ts';
 import type { StopChecker } from './stop-checker.ts';

@@ -1,6 +1,6 @@
 import type { LeaderCampaign, Leadership } from '@muster/core/interfaces/leadership';
 import { isSurgeName } from '@muster/core/unit-file/surge-name';
-import { createExplainer } from '@muster/scheduler';
+import { createExplainer } from '@muster/scheduler/explain/explainer';
 import { requestForMachine } from '../machine-requests.ts';
 import {
   common,

@@ -1,9 +1,9 @@
 import { deepStrictEqual } from 'node:assert';
 import { applyProject } from '@muster/control/projects/apply-project';
 import { isSurgeName } from '@muster/core/unit-file/surge-name';
-import { backendNameOf } from '@muster/ingress';
-import type { ProjectApplyRequest } from '@muster/protocol';
-import { createExplainer } from '@muster/scheduler';
+import { backendNameOf } from '@muster/ingress/haproxy/tables';
+import type { ProjectApplyRequest } from '@muster/protocol/bodies';
+import { createExplainer } from '@muster/scheduler/explain/explainer';
 import { serversOf } from './haproxy.ts';
 import type { RoutesScene, Site } from './scene.ts';
 import { RoutesSimulation } from './simulation.ts';

@@ -1,13 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '@muster/core/runtime/clock';
-import type {
-  HaproxyCommand,
-  HaproxyDriver,
-  StaticProxyConfig,
-  HaproxyRuntimeState,
-  PersistedProxyState,
-} from '@muster/ingress';
-import { certificateFileName, renderHaproxyConfig } from '@muster/ingress';
+import type { HaproxyCommand, HaproxyRuntimeState } from '@muster/ingress/haproxy/commands';
+import { certificateFileName, renderHaproxyConfig } from '@muster/ingress/haproxy/config-file';
+import type { StaticProxyConfig } from '@muster/ingress/haproxy/config-file';
+import type { HaproxyDriver, PersistedProxyState } from '@muster/ingress/proxy/haproxy-driver';
 import type { Random } from '../random.ts';
 
 /** What a worker has read from the file, and was told since. */

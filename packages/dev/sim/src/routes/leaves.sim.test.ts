@@ -1,4 +1,4 @@
-import type { Agent } from '@muster/agent';
+import type { Agent } from '@muster/agent/agent';
 import { destroyUnits } from '@muster/control/units/destroy-units';
 import { backendNameOf } from '../../../../ingress/src/haproxy/tables.ts';
 import { request } from '../client.ts';

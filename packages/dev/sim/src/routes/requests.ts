@@ -2,7 +2,7 @@ import { applyProject } from '@muster/control/projects/apply-project';
 import { destroyUnits } from '@muster/control/units/destroy-units';
 import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
 import { messageOf, MusterError } from '@muster/core/runtime/errors';
-import { createExplainer } from '@muster/scheduler';
+import { createExplainer } from '@muster/scheduler/explain/explainer';
 import { request } from '../client.ts';
 import { requestForMachine } from '../machine-requests.ts';
 import type { Random } from '../random.ts';

@@ -1,4 +1,4 @@
-import { backendNameOf } from '@muster/ingress';
+import { backendNameOf } from '@muster/ingress/haproxy/tables';
 import type { Revert } from '../scene.ts';
 import { serversOf } from './haproxy.ts';
 import type { RoutesScene, Site } from './scene.ts';

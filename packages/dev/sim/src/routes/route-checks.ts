@@ -1,4 +1,4 @@
-import { backendNameOf } from '@muster/ingress';
+import { backendNameOf } from '@muster/ingress/haproxy/tables';
 import { serversOf } from './haproxy.ts';
 import type { Worker } from './haproxy.ts';
 import type { RoutesScene } from './scene.ts';

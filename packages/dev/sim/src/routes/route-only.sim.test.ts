@@ -1,7 +1,7 @@
 import { renderRollout } from '@muster/control/projects/render-projects';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { buildHostNameTable } from '@muster/core/names/name-table';
-import { createExplainer } from '@muster/scheduler';
+import { createExplainer } from '@muster/scheduler/explain/explainer';
 import { simulate } from '../simulation.ts';
 import { firstRouteOnlySeed } from '../specs.ts';
 import {

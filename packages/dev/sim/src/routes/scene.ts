@@ -1,6 +1,6 @@
 import type { VirtualClock } from '@muster/core/testing/virtual-clock';
-import type { MemoryStore } from '@muster/registry';
-import type { FakeProber } from '@muster/systemd';
+import type { MemoryStore } from '@muster/registry/memory/memory-store';
+import type { FakeProber } from '@muster/systemd/fake/fake-prober';
 import type { Invariant } from '../checks/invariants.ts';
 import type { SimMachine } from '../cluster/machine.ts';
 import type { Network } from '../cluster/network.ts';

@@ -1,6 +1,7 @@
 import type { FileSource } from '@muster/core/files/sources';
-import type { DirectoryProblem, DirectoryUnit } from '@muster/project-files';
-import type { BuildJob } from '@muster/protocol';
+import type { DirectoryProblem } from '@muster/project-files/directory/problems';
+import type { DirectoryUnit } from '@muster/project-files/directory/read-directory';
+import type { BuildJob } from '@muster/protocol/bodies';
 import type { LocalBundle } from '../files/local-bundle.ts';
 
 /** Problems and warnings about the inputs of a project's builds. */

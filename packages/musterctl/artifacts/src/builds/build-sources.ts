@@ -1,8 +1,10 @@
 import { readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { join, posix, relative, resolve, sep } from 'node:path';
 import { tryOrNull } from '@muster/core/runtime/errors';
-import { findRepositoryRoot, listIgnoredByGit, musterYamlFileName } from '@muster/project-files';
-import type { FileLocation } from '@muster/project-files';
+import { findRepositoryRoot } from '@muster/project-files/directory/disk-tree';
+import { musterYamlFileName } from '@muster/project-files/directory/file-names';
+import type { FileLocation } from '@muster/project-files/directory/problems';
+import { listIgnoredByGit } from '@muster/project-files/directory/read-commit';
 import { TransferProgress } from '@muster/cli-base/output/transfer-progress';
 import { hasNpmToken, maxSecretScanBytes } from '@muster/files/sources/content-checks';
 import { parseIgnoreRules } from '@muster/files/sources/ignore-rules';

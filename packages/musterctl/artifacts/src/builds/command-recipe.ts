@@ -3,8 +3,9 @@ import { sourcesForArchitecture, sourcesWithDigests } from '@muster/core/files/b
 import { fileSourceName, readFileSources } from '@muster/core/files/sources';
 import type { FileSource } from '@muster/core/files/sources';
 import { serializeUnitFile } from '@muster/core/unit-file/parser';
-import { DirectoryError } from '@muster/project-files';
-import type { BuildSettings, DirectoryUnit } from '@muster/project-files';
+import type { BuildSettings } from '@muster/project-files/directory/build-settings';
+import { DirectoryError } from '@muster/project-files/directory/problems';
+import type { DirectoryUnit } from '@muster/project-files/directory/read-directory';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { XFilesDigestWriter } from '../files/files-resolver.ts';
 import { FileSourceError } from '../files/local-bundle.ts';

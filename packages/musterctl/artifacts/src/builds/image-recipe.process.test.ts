@@ -1,8 +1,8 @@
 // needs: git
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';
-import { writeFiles } from '@muster/project-files/testing';
-import type { Files } from '@muster/project-files/testing';
+import { writeFiles } from '@muster/project-files/testing/write-files';
+import type { Files } from '@muster/project-files/testing/write-files';
 import { useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';
 
 // Nothing is built here. The lab tests of containers have real builds.

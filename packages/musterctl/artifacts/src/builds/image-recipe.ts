@@ -5,14 +5,13 @@ import type { FileSource } from '@muster/core/files/sources';
 import { messageOf } from '@muster/core/runtime/errors';
 import { escapeIgnorePattern } from '@muster/files/sources/ignore-rules';
 import type { FileSourceLocator } from '@muster/files/sources/listing';
-import {
-  DirectoryError,
-  findUnsupportedSyntax,
-  inspectDockerfile,
-  withCacheArguments,
-  withoutLinkFlags,
-} from '@muster/project-files';
-import type { DirectoryProblem, ImageSettings } from '@muster/project-files';
+import type { ImageSettings } from '@muster/project-files/directory/build-settings';
+import { DirectoryError } from '@muster/project-files/directory/problems';
+import type { DirectoryProblem } from '@muster/project-files/directory/problems';
+import { withCacheArguments } from '@muster/project-files/dockerfile/cache-arguments';
+import { inspectDockerfile } from '@muster/project-files/dockerfile/inspect-dockerfile';
+import { withoutLinkFlags } from '@muster/project-files/dockerfile/parse-dockerfile';
+import { findUnsupportedSyntax } from '@muster/project-files/dockerfile/unsupported-syntax';
 import type { WantedImage } from '../compose/dockerfile-lines.ts';
 import { parseDockerignore } from '../compose/dockerignore.ts';
 import { displayPath, FileSourceError, MissingSourceError } from '../files/local-bundle.ts';

@@ -1,6 +1,6 @@
-import { createApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
 import { useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';
-import { writeFiles } from '@muster/project-files/testing';
+import { writeFiles } from '@muster/project-files/testing/write-files';
 
 jest.setTimeout(120_000);
 

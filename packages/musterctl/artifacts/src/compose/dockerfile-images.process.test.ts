@@ -1,8 +1,8 @@
 // needs: git
 import { execFileSync } from 'node:child_process';
 import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createApiClient } from '@muster/client';
-import { writeFiles } from '@muster/project-files/testing';
+import { createApiClient } from '@muster/client/client';
+import { writeFiles } from '@muster/project-files/testing/write-files';
 import { m1, useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';
 
 jest.setTimeout(120_000);

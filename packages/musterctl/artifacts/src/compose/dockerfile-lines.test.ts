@@ -1,5 +1,5 @@
 import type { FileSourceLocator } from '@muster/files/sources/listing';
-import type { DirectoryUnit } from '@muster/project-files';
+import type { DirectoryUnit } from '@muster/project-files/directory/read-directory';
 import { replaceBuildLines } from './dockerfile-lines.ts';
 
 test('an image gets the login of any of its units', async () => {

@@ -4,12 +4,9 @@ import { dockerfileSourceOf, neededImages, requestedPlatformOf } from '@muster/c
 import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { serializeUnitFile } from '@muster/core/unit-file/parser';
 import type { FileSourceLocator } from '@muster/files/sources/listing';
-import type {
-  DirectoryProblem,
-  DirectoryUnit,
-  FileLocation,
-  OptionWithLocation,
-} from '@muster/project-files';
+import type { OptionWithLocation } from '@muster/project-files/directory/merge-options';
+import type { DirectoryProblem, FileLocation } from '@muster/project-files/directory/problems';
+import type { DirectoryUnit } from '@muster/project-files/directory/read-directory';
 import { FileSourceError, MissingSourceError } from '../files/local-bundle.ts';
 import { dockerfileNames } from './build-context.ts';
 

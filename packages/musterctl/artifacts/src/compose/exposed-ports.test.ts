@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import { makeManifest } from '@muster/core/files/manifest';
-import type { DirectoryUnit } from '@muster/project-files';
+import type { DirectoryUnit } from '@muster/project-files/directory/read-directory';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { warnOfUnexposedPorts } from './exposed-ports.ts';
 

@@ -2,7 +2,7 @@ import { json } from 'node:stream/consumers';
 import { Readable } from 'node:stream';
 import { escapeControls } from '@muster/core/text/printable';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
-import type { DirectoryUnit } from '@muster/project-files';
+import type { DirectoryUnit } from '@muster/project-files/directory/read-directory';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import type { LocalBundle } from '../files/local-bundle.ts';
 

@@ -3,19 +3,13 @@ import { join, resolve } from 'node:path';
 import { escapeControls } from '@muster/core/text/printable';
 import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 import { lastOption, serializeUnitFile } from '@muster/core/unit-file/parser';
-import {
-  composeTargetName,
-  DirectoryError,
-  findLosses,
-  formatProblem,
-  musterYamlFileName,
-} from '@muster/project-files';
-import type {
-  ComposeClusterFacts,
-  ComposeDirectory,
-  SelectedDeployment,
-  Translation,
-} from '@muster/project-files';
+import type { ComposeClusterFacts } from '@muster/project-files/compose/load-project';
+import type { ComposeDirectory } from '@muster/project-files/compose/read-compose';
+import { composeTargetName, findLosses } from '@muster/project-files/compose/translate-project';
+import type { Translation } from '@muster/project-files/compose/translate-project';
+import { musterYamlFileName } from '@muster/project-files/directory/file-names';
+import { DirectoryError, formatProblem } from '@muster/project-files/directory/problems';
+import type { SelectedDeployment } from '@muster/project-files/environments/select-environment';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { diskSourceLocator, listDiskSource } from '../files/disk-listing.ts';

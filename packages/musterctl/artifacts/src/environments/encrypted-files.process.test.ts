@@ -1,5 +1,5 @@
 import { recordVersion } from '@muster/core/model/releases';
-import { writeFiles } from '@muster/project-files/testing';
+import { writeFiles } from '@muster/project-files/testing/write-files';
 import { m1, simple, useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';
 
 jest.setTimeout(120_000);

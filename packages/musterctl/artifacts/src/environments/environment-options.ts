@@ -1,4 +1,4 @@
-import { environmentNamePattern, environmentNameRule } from '@muster/project-files';
+import { environmentNamePattern, environmentNameRule } from '@muster/project-files/directory/parse-settings';
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
 import { collectRepeatedOption } from '@muster/cli-base/args/option-values';

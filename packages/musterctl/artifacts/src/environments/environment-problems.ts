@@ -4,22 +4,13 @@ import { groupBy } from '@muster/core/runtime/group-by';
 import { serializeUnitFile } from '@muster/core/unit-file/parser';
 import { reservedNameProblem } from '@muster/core/unit-file/reserved-names';
 import { checkUnitName } from '@muster/core/unit-file/unit-name';
-import type {
-  DirectoryProblem,
-  DirectoryUnit,
-  Environment,
-  FileLocation,
-  OptionWithLocation,
-} from '@muster/project-files';
-import {
-  effectiveOptions,
-  expandUnitSpecifiers,
-  fixedPortsOf,
-  hostPathsOf,
-  isNamedAfterPath,
-  optionKey,
-  unitListOption,
-} from '@muster/project-files';
+import type { OptionWithLocation } from '@muster/project-files/directory/merge-options';
+import type { DirectoryProblem, FileLocation } from '@muster/project-files/directory/problems';
+import type { DirectoryUnit } from '@muster/project-files/directory/read-directory';
+import type { Environment } from '@muster/project-files/environments/environment';
+import { isNamedAfterPath } from '@muster/project-files/environments/read-production';
+import { optionKey, unitListOption } from '@muster/project-files/environments/rename-option';
+import { effectiveOptions, expandUnitSpecifiers, fixedPortsOf, hostPathsOf } from '@muster/project-files/environments/unit-resources';
 import { isInLibrary } from '@muster/files/sources/content-checks';
 import type { XFilesDigestWriter } from '../files/files-resolver.ts';
 import { displayPath } from '../files/local-bundle.ts';

@@ -1,12 +1,14 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { formatProblem, readUnitDirectories, selectDeployment } from '@muster/project-files';
-import type { EnvironmentOptions } from '@muster/project-files';
+import { formatProblem } from '@muster/project-files/directory/problems';
+import { readUnitDirectories } from '@muster/project-files/directory/read-directory';
+import type { EnvironmentOptions } from '@muster/project-files/environments/environment';
+import { selectDeployment } from '@muster/project-files/environments/select-environment';
 import { XFilesDigestWriter } from '../files/files-resolver.ts';
 import type { Terminal } from '@muster/cli-base/output/terminal';
-import { writeFiles } from '@muster/project-files/testing';
-import type { Files } from '@muster/project-files/testing';
+import { writeFiles } from '@muster/project-files/testing/write-files';
+import type { Files } from '@muster/project-files/testing/write-files';
 import { assertProtectedLikeProduction } from './check-cluster.ts';
 import { findEnvironmentProblems } from './environment-problems.ts';
 

@@ -3,7 +3,7 @@ import { gzipSync } from 'node:zlib';
 import { makeManifest } from '@muster/core/files/manifest';
 import type { FileEntry, Manifest, ManifestEntry } from '@muster/core/files/manifest';
 import { selectedFiles } from '@muster/core/files/selection';
-import { gzipFileStream } from '@muster/files';
+import { gzipFileStream } from '@muster/files/stream/pack';
 import { changedBundlePairs } from '@muster/deploy/projects/plan-files';
 import { bundleChangeLines } from './change-lines.ts';
 import { readBundleChanges } from './read-changes.ts';

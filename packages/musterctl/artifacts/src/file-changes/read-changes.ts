@@ -1,12 +1,13 @@
 import { isUtf8 } from 'node:buffer';
 import { hash } from 'node:crypto';
 import { structuredPatch } from 'diff';
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import type { FileEntry, Manifest } from '@muster/core/files/manifest';
 import { selectedFiles, buildSelection } from '@muster/core/files/selection';
 import type { Digest } from '@muster/core/model/bundle';
-import { inflate, gzipFileStream } from '@muster/files';
-import { notIgnoredByGit } from '@muster/project-files';
+import { inflate } from '@muster/files/stream/inflate';
+import { gzipFileStream } from '@muster/files/stream/pack';
+import { notIgnoredByGit } from '@muster/project-files/directory/read-commit';
 import { mayHoldSecret } from '@muster/files/sources/content-checks';
 import type { LocalBundles } from '../files/local-bundle.ts';
 import { maxListedFiles } from './change-lines.ts';

@@ -22,7 +22,7 @@ import { commitSourceLocator } from '@muster/deploy/sync/commit-listing';
 import { Git } from '@muster/deploy/sync/git';
 import { fetchCommit, resolveRemoteHead } from '@muster/deploy/sync/source';
 import { namesIn, quietTerminal, readSource } from '../testing/read-source.ts';
-import { writeFiles } from '@muster/project-files/testing';
+import { writeFiles } from '@muster/project-files/testing/write-files';
 import { listTarArchive } from '@muster/files/sources/archive-listing';
 import type { FileSourceLocator } from '@muster/files/sources/listing';
 import { FileSourceError } from './local-bundle.ts';

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { chmodSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { writeFiles } from '@muster/project-files/testing';
+import { writeFiles } from '@muster/project-files/testing/write-files';
 import { ApiProxy } from '../../../cli/src/testing/api-proxy.ts';
 import { m1, simple, useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';
 

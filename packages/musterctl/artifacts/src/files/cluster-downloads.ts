@@ -1,11 +1,12 @@
-import { ApiError, UnreachableError } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import type { ApiClient } from '@muster/client/client';
+import { UnreachableError } from '@muster/client/endpoint';
 import { npmTarballUrl } from '@muster/core/files/sources';
 import type { FileSource } from '@muster/core/files/sources';
 import type { Digest } from '@muster/core/model/bundle';
 import { escapeControls } from '@muster/core/text/printable';
-import type { DirectoryUnit } from '@muster/project-files';
-import type { DownloadLine } from '@muster/protocol';
+import type { DirectoryUnit } from '@muster/project-files/directory/read-directory';
+import type { DownloadLine } from '@muster/protocol/bodies';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { TransferProgress } from '@muster/cli-base/output/transfer-progress';
 

@@ -11,12 +11,9 @@ import {
 } from 'node:fs';
 import type { Dirent, Stats } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import {
-  describeFsError,
-  findRepositoryRoot,
-  isUnderRoot,
-  readFileWithLimit,
-} from '@muster/project-files';
+import { findRepositoryRoot, isUnderRoot } from '@muster/project-files/directory/disk-tree';
+import { describeFsError } from '@muster/project-files/disk/file-problem';
+import { readFileWithLimit } from '@muster/project-files/disk/read-file';
 import { looksExecutable } from '@muster/files/sources/content-checks';
 import {
   emptySourceEntry,

@@ -15,8 +15,8 @@ import { ApiProxy } from '../../../cli/src/testing/api-proxy.ts';
 import { m1, simple, useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';
 import { Following } from '../../../cli/src/testing/following.ts';
 import { namesIn, readSource } from '../testing/read-source.ts';
-import { writeFiles } from '@muster/project-files/testing';
-import type { Files } from '@muster/project-files/testing';
+import { writeFiles } from '@muster/project-files/testing/write-files';
+import type { Files } from '@muster/project-files/testing/write-files';
 
 const current = useCliCluster();
 let env: Record<string, string>;

@@ -3,13 +3,11 @@ import { readFileSources } from '@muster/core/files/sources';
 import type { Digest } from '@muster/core/model/bundle';
 import { UnitFileSyntaxError } from '@muster/core/runtime/errors';
 import { optionsWithLineNumbers, serializeUnitFile } from '@muster/core/unit-file/parser';
-import { DirectoryError, formatProblem, mergeDropInOptions } from '@muster/project-files';
-import type {
-  DirectoryProblem,
-  DirectoryUnit,
-  FileLocation,
-  OptionWithLocation,
-} from '@muster/project-files';
+import { mergeDropInOptions } from '@muster/project-files/directory/merge-options';
+import type { OptionWithLocation } from '@muster/project-files/directory/merge-options';
+import { DirectoryError, formatProblem } from '@muster/project-files/directory/problems';
+import type { DirectoryProblem, FileLocation } from '@muster/project-files/directory/problems';
+import type { DirectoryUnit } from '@muster/project-files/directory/read-directory';
 import type { FileSourceResolver } from './file-source-resolver.ts';
 import type { LocalBundle, LocalBundles } from './local-bundle.ts';
 import type { FileSourceOptions } from './source-reader.ts';

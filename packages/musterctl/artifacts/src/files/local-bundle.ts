@@ -1,7 +1,7 @@
 import type { FileEntry, Manifest } from '@muster/core/files/manifest';
 import type { FileSource } from '@muster/core/files/sources';
 import type { Digest } from '@muster/core/model/bundle';
-import type { FileChunkReader } from '@muster/files';
+import type { FileChunkReader } from '@muster/files/stream/pack';
 import type { ProgramFile } from '@muster/files/sources/foreign-programs';
 
 export {

@@ -1,6 +1,6 @@
-import { createApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
 import { bundlesNamedIn } from '@muster/core/files/bundle-lines';
-import { writeFiles } from '@muster/project-files/testing';
+import { writeFiles } from '@muster/project-files/testing/write-files';
 import { m1, simple, useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';
 
 jest.setTimeout(120_000);

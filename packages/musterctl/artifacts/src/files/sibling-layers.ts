@@ -1,7 +1,7 @@
 import { posix, relative, resolve, sep } from 'node:path';
 import type { ManifestEntry } from '@muster/core/files/manifest';
 import type { UnitFile } from '@muster/core/unit-file/parser';
-import { musterYamlFileName } from '@muster/project-files';
+import { musterYamlFileName } from '@muster/project-files/directory/file-names';
 import type { LocalBundle } from './local-bundle.ts';
 
 /** Removes the entries that a unit does not get. */

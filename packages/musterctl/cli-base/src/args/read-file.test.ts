@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { readFileWithLimit } from '@muster/project-files';
+import { readFileWithLimit } from '@muster/project-files/disk/read-file';
 import { readTlsFiles } from '../connection/endpoint-option.ts';
 import { readUnitFile } from '../../../cli/src/units/read-unit-file.ts';
 

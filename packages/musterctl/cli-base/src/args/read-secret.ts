@@ -2,7 +2,7 @@ import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { maxCredentialBytes } from '@muster/core/model/credential';
 import { decodeLeniently } from '@muster/core/text/decode-text';
-import { describeFsError } from '@muster/project-files';
+import { describeFsError } from '@muster/project-files/disk/file-problem';
 import { InterruptedError, UsageError } from './errors.ts';
 
 /** Input that arrives this soon after Enter is treated as a part of a multi-line paste. */

@@ -1,4 +1,5 @@
-import { ApiError, UnreachableError } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import { UnreachableError } from '@muster/client/endpoint';
 import { exitStatus, ExitStatusError } from '../args/errors.ts';
 import type { CommandContext } from './context.ts';
 

@@ -1,4 +1,4 @@
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import type { ProgramName } from '../args/program-name.ts';
 import type { Terminal } from '../output/terminal.ts';
 

@@ -1,9 +1,11 @@
 import { userInfo } from 'node:os';
 import type { Command } from 'commander';
-import { createApiClient } from '@muster/client';
-import type { ApiClient, ApiClientOptions, ConnectionTarget } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
+import type { ApiClient } from '@muster/client/client';
+import type { ConnectionTarget } from '@muster/client/endpoint';
+import type { ApiClientOptions } from '@muster/client/transport';
 import { tryOrNull } from '@muster/core/runtime/errors';
-import { caFingerprintOf } from '@muster/trust';
+import { caFingerprintOf } from '@muster/trust/keys';
 import { UsageError } from '../args/errors.ts';
 import { printData } from '../output/print-data.ts';
 import type { CommandContext, Invocation } from './context.ts';

@@ -1,9 +1,10 @@
 import { accessSync, constants, existsSync } from 'node:fs';
 import path from 'node:path';
-import type { ClientTls } from '@muster/client';
+import type { ClientTls } from '@muster/client/endpoint';
 import { succeeds } from '@muster/core/runtime/errors';
 import { decodeLeniently } from '@muster/core/text/decode-text';
-import { describeFsError, readFileWithLimit } from '@muster/project-files';
+import { describeFsError } from '@muster/project-files/disk/file-problem';
+import { readFileWithLimit } from '@muster/project-files/disk/read-file';
 import { UsageError } from '../args/errors.ts';
 import type { ProgramName } from '../args/program-name.ts';
 import type { CommandContext, Invocation } from './context.ts';

@@ -1,5 +1,5 @@
-import { UnreachableError } from '@muster/client';
-import type { ApiClient, JournalOptions } from '@muster/client';
+import type { ApiClient, JournalOptions } from '@muster/client/client';
+import { UnreachableError } from '@muster/client/endpoint';
 import { linkSignals } from '@muster/core/runtime/signals';
 import { realTimer } from '@muster/core/runtime/timeout';
 import type { Terminal } from '../output/terminal.ts';

@@ -1,14 +1,10 @@
 import path from 'node:path';
-import {
-  findServerAcceptingCertificate,
-  joinCluster,
-  UnreachableError,
-  urlOfAddress,
-  WrongClusterError,
-} from '@muster/client';
-import type { ServerRoute } from '@muster/client';
+import { UnreachableError } from '@muster/client/endpoint';
+import { findServerAcceptingCertificate, joinCluster, urlOfAddress, WrongClusterError } from '@muster/client/join-cluster';
+import type { ServerRoute } from '@muster/client/join-cluster';
 import { escapeControls } from '@muster/core/text/printable';
-import { createKey, splitJoinToken, describeRole } from '@muster/trust';
+import { createKey } from '@muster/trust/keys';
+import { splitJoinToken, describeRole } from '@muster/trust/tokens';
 import { CommandFailedError, UsageError } from '../args/errors.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { formatLocalDate } from '../output/time-text.ts';

@@ -1,19 +1,17 @@
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
-import { createApiClient } from '@muster/client';
-import type { ApiClientOptions, ConnectionTarget } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
+import type { ConnectionTarget } from '@muster/client/endpoint';
+import type { ApiClientOptions } from '@muster/client/transport';
 import { succeeds, tryOrNull } from '@muster/core/runtime/errors';
 import { manualPage } from '@muster/core/runtime/manual';
-import { describeFsError, readFileWithLimit } from '@muster/project-files';
-import type { IssuedCertificates } from '@muster/protocol';
-import {
-  certificateExpiryOf,
-  caFingerprintOf,
-  isBetterCertificate,
-  isRenewalDue,
-  serverName,
-} from '@muster/trust';
+import { describeFsError } from '@muster/project-files/disk/file-problem';
+import { readFileWithLimit } from '@muster/project-files/disk/read-file';
+import type { IssuedCertificates } from '@muster/protocol/bodies';
+import { caFingerprintOf } from '@muster/trust/keys';
+import { serverName } from '@muster/trust/names';
+import { certificateExpiryOf, isBetterCertificate, isRenewalDue } from '@muster/trust/validity';
 import { CommandFailedError, UsageError } from '../args/errors.ts';
 import type { Terminal } from '../output/terminal.ts';
 import type { CommandContext } from './context.ts';

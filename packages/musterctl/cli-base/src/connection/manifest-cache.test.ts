@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { makeManifest } from '@muster/core/files/manifest';
 import type { Digest } from '@muster/core/model/bundle';
-import type { BundlesBody } from '@muster/protocol';
+import type { BundlesBody } from '@muster/protocol/bodies';
 import { ManifestCache } from './manifest-cache.ts';
 
 const manifestOf = (size: number) =>

@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { parseManifest } from '@muster/core/files/manifest';
 import type { Manifest } from '@muster/core/files/manifest';
 import type { Digest } from '@muster/core/model/bundle';

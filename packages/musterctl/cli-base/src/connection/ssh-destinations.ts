@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
-import { readFileWithLimit } from '@muster/project-files';
+import { readFileWithLimit } from '@muster/project-files/disk/read-file';
 import { writeFileAtomically } from './logins.ts';
 import { parseSshDestination } from './ssh-arguments.ts';
 import type { SshDestination } from './ssh-arguments.ts';

@@ -1,5 +1,6 @@
-import { parseEndpoint } from '@muster/client';
-import type { Dialer, Endpoint } from '@muster/client';
+import { parseEndpoint } from '@muster/client/endpoint';
+import type { Endpoint } from '@muster/client/endpoint';
+import type { Dialer } from '@muster/client/stream-agent';
 import { shellQuote, sshHostArguments } from './ssh-arguments.ts';
 import type { SshDestination, SshOptions } from './ssh-arguments.ts';
 import { killSsh, SshStream } from './ssh-stream.ts';

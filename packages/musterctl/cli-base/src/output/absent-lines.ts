@@ -1,5 +1,5 @@
 import { pluralize } from '@muster/core/text/quantities';
-import type { AbsentMachineBody, BrakeBody, UnitBody } from '@muster/protocol';
+import type { AbsentMachineBody, BrakeBody, UnitBody } from '@muster/protocol/bodies';
 import { hostNameOf, withHostNames } from './machine-label.ts';
 
 /** The maximum number of units that are listed for a machine. */

@@ -2,7 +2,7 @@ import { backupUnitsOf } from '@muster/core/data/backup-names';
 import { hasTimerRunFailed } from '@muster/core/model/timer';
 import { shortList } from '@muster/core/text/first-few';
 import { escapeControls } from '@muster/core/text/printable';
-import type { DataBackupsBody } from '@muster/protocol';
+import type { DataBackupsBody } from '@muster/protocol/bodies';
 import { ageText } from './time-text.ts';
 
 export type DataBackup = DataBackupsBody['backups'][number];

@@ -1,5 +1,5 @@
 import { escapeControls } from '@muster/core/text/printable';
-import type { ClusterProblemsBody } from '@muster/protocol';
+import type { ClusterProblemsBody } from '@muster/protocol/bodies';
 
 export type MissingItems = ClusterProblemsBody['notSetUp'];
 

@@ -1,5 +1,5 @@
 import { shortList } from '@muster/core/text/first-few';
-import type { DrainProgressBody } from '@muster/protocol';
+import type { DrainProgressBody } from '@muster/protocol/bodies';
 import { labelAndEscape } from './machine-label.ts';
 import { formatTable } from './table.ts';
 

@@ -1,5 +1,5 @@
 import type { PlacementVerdict } from '@muster/core/interfaces/explainer';
-import type { PlacementExplainBody } from '@muster/protocol';
+import type { PlacementExplainBody } from '@muster/protocol/bodies';
 import { explanationLines } from './explanation-lines.ts';
 import { machineLabeler } from './machine-label.ts';
 

@@ -1,6 +1,6 @@
 import { machineVerdicts } from '@muster/core/interfaces/explainer';
 import { groupByReason, formatGroupReason } from '@muster/core/text/group-reasons';
-import type { PlacementExplainBody } from '@muster/protocol';
+import type { PlacementExplainBody } from '@muster/protocol/bodies';
 import { withMachineLabels } from './machine-label.ts';
 import { formatTable } from './table.ts';
 

@@ -1,4 +1,4 @@
-import type { JournalEntry, JournalLine } from '@muster/protocol';
+import type { JournalEntry, JournalLine } from '@muster/protocol/journal';
 import { formatLocalDate, formatLocalDateTime, formatLocalIso } from './time-text.ts';
 
 export const mergedJournalFormats = ['short', 'short-iso', 'cat', 'json'];

@@ -1,6 +1,6 @@
 import { firstFewSentences, shortList } from '@muster/core/text/first-few';
 import { escapeControls } from '@muster/core/text/printable';
-import type { DrainProgressBody, LeftDataBody } from '@muster/protocol';
+import type { DrainProgressBody, LeftDataBody } from '@muster/protocol/bodies';
 import { confirm } from './confirm.ts';
 import type { ConfirmOptions } from './confirm.ts';
 import { machineLabel } from './machine-label.ts';

@@ -1,6 +1,6 @@
 import { detailsHintOf } from '@muster/core/status/details-hint';
 import { escapeControls } from '@muster/core/text/printable';
-import type { ClusterProblemsBody } from '@muster/protocol';
+import type { ClusterProblemsBody } from '@muster/protocol/bodies';
 import { hostNameOf, withMachineLabels } from './machine-label.ts';
 
 type ClusterProblem = ClusterProblemsBody['causes'][number];

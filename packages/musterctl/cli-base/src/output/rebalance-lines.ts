@@ -1,4 +1,4 @@
-import type { RebalanceProgressBody, RebalancePlanBody } from '@muster/protocol';
+import type { RebalanceProgressBody, RebalancePlanBody } from '@muster/protocol/bodies';
 import { machineLabeler } from './machine-label.ts';
 import { formatTable } from './table.ts';
 

@@ -1,5 +1,5 @@
 import { escapeControls } from '@muster/core/text/printable';
-import type { ClusterProblemsBody } from '@muster/protocol';
+import type { ClusterProblemsBody } from '@muster/protocol/bodies';
 
 /** Returns the lines of `musterctl status` about an upgrade that is not finished. */
 export function upgradeLines(waitsFor: ClusterProblemsBody['upgradeWaitsFor'] = []): string[] {

@@ -1,6 +1,6 @@
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { escapeControls } from '@muster/core/text/printable';
-import type { UnitWriteRequest } from '@muster/protocol';
+import type { UnitWriteRequest } from '@muster/protocol/bodies';
 import type { Terminal } from './terminal.ts';
 
 /** Warns of started containers that will lose data at their stop, which only their image shows. */

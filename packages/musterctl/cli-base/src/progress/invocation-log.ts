@@ -1,4 +1,4 @@
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { escapeControls } from '@muster/core/text/printable';
 import { shorten } from '../output/plain-text.ts';
 import { hintsForLog } from './log-hints.ts';

@@ -1,4 +1,5 @@
-import { ApiError, UnreachableError } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import { UnreachableError } from '@muster/client/endpoint';
 import { InterruptedError, CommandFailedError } from '../args/errors.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { pollOperationOrThrow } from './poll-operation.ts';

@@ -1,4 +1,4 @@
-import type { JournalOptions } from '@muster/client';
+import type { JournalOptions } from '@muster/client/client';
 import { clusterProblemLines } from '../output/problem-lines.ts';
 import { fetchProblemLogs } from './problem-logs.ts';
 

@@ -1,5 +1,5 @@
-import type { ApiClient } from '@muster/client';
-import type { ClusterProblemsBody } from '@muster/protocol';
+import type { ApiClient } from '@muster/client/client';
+import type { ClusterProblemsBody } from '@muster/protocol/bodies';
 import type { ProblemLogs } from '../output/problem-lines.ts';
 import { fetchInvocationLog, fetchLogSince, indentLogLines } from './invocation-log.ts';
 

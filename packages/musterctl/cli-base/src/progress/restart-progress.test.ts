@@ -1,4 +1,4 @@
-import type { CredentialRestartsBody } from '@muster/protocol';
+import type { CredentialRestartsBody } from '@muster/protocol/bodies';
 import { CredentialRestartTracker } from './restart-progress.ts';
 
 type Copy = CredentialRestartsBody['copies'][number];

@@ -1,4 +1,4 @@
-import type { CredentialRestartsBody } from '@muster/protocol';
+import type { CredentialRestartsBody } from '@muster/protocol/bodies';
 import { machineLabel } from '../output/machine-label.ts';
 
 type Copy = CredentialRestartsBody['copies'][number];

@@ -1,5 +1,5 @@
-import type { ApiClient } from '@muster/client';
-import type { RestoreStatusBody } from '@muster/protocol';
+import type { ApiClient } from '@muster/client/client';
+import type { RestoreStatusBody } from '@muster/protocol/bodies';
 import { pollOperationOrThrow } from './poll-operation.ts';
 import type { WaitContext } from './poll-operation.ts';
 

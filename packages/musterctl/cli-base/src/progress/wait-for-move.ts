@@ -1,4 +1,4 @@
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { pollOperationOrThrow } from './poll-operation.ts';
 import type { WaitContext } from './poll-operation.ts';
 

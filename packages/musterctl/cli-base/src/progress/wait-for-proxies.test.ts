@@ -1,4 +1,4 @@
-import type { CredentialRestartsBody } from '@muster/protocol';
+import type { CredentialRestartsBody } from '@muster/protocol/bodies';
 import type { Terminal } from '../output/terminal.ts';
 import { waitForProxies } from './wait-for-proxies.ts';
 

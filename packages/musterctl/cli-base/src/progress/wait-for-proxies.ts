@@ -1,6 +1,6 @@
 import { shortList } from '@muster/core/text/first-few';
 import { escapeControls } from '@muster/core/text/printable';
-import type { CredentialRestartsBody } from '@muster/protocol';
+import type { CredentialRestartsBody } from '@muster/protocol/bodies';
 import { CommandFailedError } from '../args/errors.ts';
 import { pollOperationOrThrow, waitStatusPrinter } from './poll-operation.ts';
 import type { RestartWaitContext } from './wait-for-restarts.ts';

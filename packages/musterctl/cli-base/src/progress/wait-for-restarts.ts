@@ -1,5 +1,5 @@
 import { escapeControls } from '@muster/core/text/printable';
-import type { CredentialRestartsBody } from '@muster/protocol';
+import type { CredentialRestartsBody } from '@muster/protocol/bodies';
 import { CommandFailedError } from '../args/errors.ts';
 import { pollOperationOrThrow, waitStatusPrinter } from './poll-operation.ts';
 import type { WaitContext } from './poll-operation.ts';

@@ -1,4 +1,4 @@
-import { nullOnStatus } from '@muster/client';
+import { nullOnStatus } from '@muster/client/api-error';
 import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 import { checkUnitName } from '@muster/core/unit-file/unit-name';
 

@@ -5,7 +5,7 @@ import { previewPoolName } from '@muster/core/projects/previews';
 import { pointsToLocalMachine, variableProblem } from '@muster/core/projects/project-variables';
 import { escapeControls } from '@muster/core/text/printable';
 import { encryptionToolOf } from '@muster/core/unit-file/encrypted-variables';
-import type { VariablesPatch, VariablesWrittenBody } from '@muster/protocol';
+import type { VariablesPatch, VariablesWrittenBody } from '@muster/protocol/bodies';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { readSecret } from '@muster/cli-base/args/read-secret';
 import type { CommandContext } from '@muster/cli-base/connection/context';

@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import type { ChildProcessWithoutNullStreams } from 'node:child_process';
 import { once } from 'node:events';
-import { createApiServer } from '@muster/api';
+import { createApiServer } from '@muster/api/server';
 import { createExplainer } from '../../../../scheduler/src/explain/explainer.ts';
 import { clock, m1, m2, simple, useCliCluster } from '../testing/cli-cluster.ts';
 import type { CliCluster, Ended } from '../testing/cli-cluster.ts';

@@ -1,12 +1,14 @@
-import { isUnitGlob, unitNameOf } from '@muster/project-files';
+import { isUnitGlob, unitNameOf } from '@muster/project-files/directory/file-names';
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
-import { ApiError, nullOnErrorCode, streamEventsWithRetry } from '@muster/client';
-import type { ApiClient, EventsQuery } from '@muster/client';
+import { ApiError, nullOnErrorCode } from '@muster/client/api-error';
+import type { ApiClient } from '@muster/client/client';
+import type { EventsQuery } from '@muster/client/read-events';
+import { streamEventsWithRetry } from '@muster/client/resume-events';
 import { conditionOf, isServing } from '@muster/core/status/condition';
 import { compileGlob, escapeGlob } from '@muster/core/text/glob';
-import { eventTypes } from '@muster/protocol';
-import type { EventBody } from '@muster/protocol';
+import { eventTypes } from '@muster/protocol/schemas/event';
+import type { EventBody } from '@muster/protocol/schemas/event';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { expandBraces } from '@muster/cli-base/args/expand-braces';
 import {

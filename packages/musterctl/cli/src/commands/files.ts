@@ -1,8 +1,8 @@
-import { compareByCodeUnit } from '@muster/project-files';
+import { compareByCodeUnit } from '@muster/project-files/directory/file-names';
 import type { Command } from 'commander';
 import { shortList } from '@muster/core/text/first-few';
 import { escapeControls } from '@muster/core/text/printable';
-import type { BundlesBody } from '@muster/protocol';
+import type { BundlesBody } from '@muster/protocol/bodies';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { printList, withListOptions } from '../lists/list.ts';

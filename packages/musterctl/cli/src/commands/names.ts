@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { DnsNamesBody } from '@muster/protocol';
+import type { DnsNamesBody } from '@muster/protocol/bodies';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { FieldsOption, printList } from '../lists/list.ts';

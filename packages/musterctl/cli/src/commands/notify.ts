@@ -4,7 +4,7 @@ import { maxNotifyAfterMs, notifyFormats } from '@muster/core/model/notify';
 import { escapeControls } from '@muster/core/text/printable';
 import { formatTimeSpan, parseTimeSpan } from '@muster/core/text/time-span';
 import { withDefaultSuffix } from '@muster/core/unit-file/unit-name';
-import type { AlertSettingsBody, AlertSettingsPatch } from '@muster/protocol';
+import type { AlertSettingsBody, AlertSettingsPatch } from '@muster/protocol/bodies';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import { readSecretUrl } from '@muster/cli-base/args/read-secret';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';

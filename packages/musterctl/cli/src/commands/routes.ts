@@ -5,7 +5,7 @@ import type { TrafficCounts } from '@muster/core/model/traffic';
 import { routeKey } from '@muster/core/routes/backends';
 import { shortList } from '@muster/core/text/first-few';
 import { escapeControls } from '@muster/core/text/printable';
-import type { RoutesBody } from '@muster/protocol';
+import type { RoutesBody } from '@muster/protocol/bodies';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';

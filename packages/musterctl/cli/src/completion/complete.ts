@@ -3,7 +3,7 @@ import type { Dirent } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
 import type { Command, Option } from 'commander';
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { tryOrNull } from '@muster/core/runtime/errors';
 import { manualTopic } from '@muster/core/runtime/manual';
 import { unitTypes } from '@muster/core/unit-file/unit-name';

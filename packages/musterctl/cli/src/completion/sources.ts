@@ -1,5 +1,5 @@
 import type { Option } from 'commander';
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { accessRoles } from '@muster/core/model/access';
 import { clusterSettingEntries } from '@muster/core/model/cluster-settings';
 import { desiredStates } from '@muster/core/model/unit';
@@ -7,8 +7,8 @@ import { isDown } from '@muster/core/status/activity';
 import { escapeControls } from '@muster/core/text/printable';
 import { pluralize } from '@muster/core/text/quantities';
 import { parseUnitName } from '@muster/core/unit-file/unit-name';
-import { eventTypes } from '@muster/protocol';
-import type { AbsentMachineBody, MachineBody, UnitBody } from '@muster/protocol';
+import type { AbsentMachineBody, MachineBody, UnitBody } from '@muster/protocol/bodies';
+import { eventTypes } from '@muster/protocol/schemas/event';
 import { matchesMachine } from '@muster/cli-base/connection/find-machine';
 import { savedClusterNames } from '@muster/cli-base/connection/logins';
 import { commonUnitStates } from '../lists/list-filters.ts';

@@ -1,4 +1,4 @@
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { backupSecretOf } from '@muster/core/data/backup-job';
 
 /** Returns the name of the secret with a project's backup storage, which depends on its limits. */

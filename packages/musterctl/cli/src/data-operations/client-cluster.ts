@@ -1,10 +1,11 @@
-import { startRemoteExec } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
+import { startRemoteExec } from '@muster/client/remote-run';
 import type { ExecRequest } from '@muster/core/interfaces/exec';
 import type { DataOperationState } from '@muster/core/model/data-operation';
-import { clientHelperName, DataStepRunner, parseClientHelper } from '@muster/data';
-import type { DataCluster, DataScript, DataSteps } from '@muster/data';
-import type { ExecTargetBody } from '@muster/protocol';
+import { clientHelperName, parseClientHelper } from '@muster/data/operations/helper-units';
+import type { DataCluster, DataScript, DataSteps } from '@muster/data/operations/host';
+import { DataStepRunner } from '@muster/data/operations/step-runner';
+import type { ExecTargetBody } from '@muster/protocol/bodies';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { textReporter } from '@muster/cli-base/progress/unit-reporter';
 import { waitForMove } from '@muster/cli-base/progress/wait-for-move';

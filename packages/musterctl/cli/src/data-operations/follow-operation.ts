@@ -1,6 +1,6 @@
 import { errorCodeOf } from '@muster/core/runtime/errors';
 import { escapeControls } from '@muster/core/text/printable';
-import type { DataOperationBody, DataOperationsBody } from '@muster/protocol';
+import type { DataOperationBody, DataOperationsBody } from '@muster/protocol/bodies';
 import { CommandFailedError, InterruptedError } from '@muster/cli-base/args/errors';
 import { isUnavailableError } from '@muster/cli-base/connection/api-errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';

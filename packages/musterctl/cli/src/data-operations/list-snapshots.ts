@@ -1,9 +1,11 @@
 import { backupUnitsOf } from '@muster/core/data/backup-names';
 import type { DataOperationState } from '@muster/core/model/data-operation';
 import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
-import { clientHelperFile, initialState, parseSnapshots } from '@muster/data';
-import type { DataSnapshot } from '@muster/data';
-import type { ExecTargetBody } from '@muster/protocol';
+import { clientHelperFile } from '@muster/data/operations/helper-units';
+import { parseSnapshots } from '@muster/data/operations/snapshots';
+import type { DataSnapshot } from '@muster/data/operations/snapshots';
+import { initialState } from '@muster/data/operations/state';
+import type { ExecTargetBody } from '@muster/protocol/bodies';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import type { DataBackup } from '@muster/cli-base/output/backup-lines';
 import { runInterruptibly } from '@muster/cli-base/progress/until-interrupted';

@@ -1,8 +1,8 @@
 import { publicStatePath } from '@muster/core/data/directories';
 import { escapeControls } from '@muster/core/text/printable';
-import { chooseSnapshot, isOwnSnapshot, matchSnapshot } from '@muster/data';
-import type { DataSnapshot } from '@muster/data';
-import type { DataOperationBody, DataRestorePlanBody } from '@muster/protocol';
+import { chooseSnapshot, isOwnSnapshot, matchSnapshot } from '@muster/data/operations/snapshots';
+import type { DataSnapshot } from '@muster/data/operations/snapshots';
+import type { DataOperationBody, DataRestorePlanBody } from '@muster/protocol/bodies';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { hostnameResolver } from '@muster/cli-base/connection/find-machine';

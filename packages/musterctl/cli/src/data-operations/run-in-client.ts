@@ -1,15 +1,11 @@
 import type { DataOperationState } from '@muster/core/model/data-operation';
 import { escapeControls } from '@muster/core/text/printable';
-import {
-  clientHelperFile,
-  clientHelperName,
-  DataMove,
-  DataRestore,
-  inheritedState,
-  initialState,
-} from '@muster/data';
-import type { DataCluster, DataOperationHost, DataScript, DataSteps } from '@muster/data';
-import type { ExecTargetBody } from '@muster/protocol';
+import { clientHelperFile, clientHelperName } from '@muster/data/operations/helper-units';
+import type { DataCluster, DataOperationHost, DataScript, DataSteps } from '@muster/data/operations/host';
+import { DataMove } from '@muster/data/operations/move';
+import { DataRestore } from '@muster/data/operations/restore';
+import { inheritedState, initialState } from '@muster/data/operations/state';
+import type { ExecTargetBody } from '@muster/protocol/bodies';
 import { CommandFailedError, InterruptedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { TransferProgress } from '@muster/cli-base/output/transfer-progress';

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { closestWordWithin } from '@muster/core/text/suggestions';
-import type { MachineBody } from '@muster/protocol';
+import type { MachineBody } from '@muster/protocol/bodies';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { collectRepeatedOption } from '@muster/cli-base/args/option-values';
 import { findMachines, withMachineOption } from '@muster/cli-base/connection/find-machine';

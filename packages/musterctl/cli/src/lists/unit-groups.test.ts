@@ -1,4 +1,4 @@
-import type { UnitStatesBody, UnitBody } from '@muster/protocol';
+import type { UnitStatesBody, UnitBody } from '@muster/protocol/bodies';
 import { groupUnitsByTemplate, templateSummaryLine } from './unit-groups.ts';
 
 const unit = (name: string, desiredState: UnitBody['desiredState'] = 'launched'): UnitBody => ({

@@ -2,7 +2,7 @@ import { groupBy } from '@muster/core/runtime/group-by';
 import { processActivityOf } from '@muster/core/status/activity';
 import { pluralize } from '@muster/core/text/quantities';
 import { parseUnitName, templateOrName } from '@muster/core/unit-file/unit-name';
-import type { UnitStatesBody, UnitBody } from '@muster/protocol';
+import type { UnitStatesBody, UnitBody } from '@muster/protocol/bodies';
 import type { TableCell } from '@muster/cli-base/output/table';
 import type { Columns } from './list.ts';
 import { isServingAndHealthy } from './unit-rows.ts';

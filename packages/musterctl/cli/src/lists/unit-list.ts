@@ -1,6 +1,6 @@
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
-import type { UnitStatesBody, UnitBody } from '@muster/protocol';
+import type { UnitStatesBody, UnitBody } from '@muster/protocol/bodies';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { machineLabeler } from '@muster/cli-base/output/machine-label';
 import { filterByUnit } from '../units/select-units.ts';

@@ -1,4 +1,4 @@
-import { UnreachableError } from '@muster/client';
+import { UnreachableError } from '@muster/client/endpoint';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { watchList } from './watch-list.ts';
 

@@ -1,10 +1,13 @@
-import { ApiError, startRemoteExec, UnreachableError } from '@muster/client';
-import type { RemoteExecResult, RemoteRun, ExecFrameChannel } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import { UnreachableError } from '@muster/client/endpoint';
+import { startRemoteExec } from '@muster/client/remote-run';
+import type { RemoteExecResult, RemoteRun } from '@muster/client/remote-run';
+import type { ExecFrameChannel } from '@muster/client/run-channel';
 import type { ExecRequest } from '@muster/core/interfaces/exec';
 import { messageOf } from '@muster/core/runtime/errors';
 import { escapeControls } from '@muster/core/text/printable';
-import { describeFsError } from '@muster/project-files';
-import type { ExecTargetBody } from '@muster/protocol';
+import { describeFsError } from '@muster/project-files/disk/file-problem';
+import type { ExecTargetBody } from '@muster/protocol/bodies';
 import { exitStatus } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { attachRawTerminal, forwardStdinToRun, printRunOutput } from './local-streams.ts';

@@ -1,7 +1,7 @@
 import { createWriteStream } from 'node:fs';
 import type { Writable } from 'node:stream';
 import { isatty } from 'node:tty';
-import type { RemoteRun } from '@muster/client';
+import type { RemoteRun } from '@muster/client/remote-run';
 import type { ExecRequest, TerminalSize } from '@muster/core/interfaces/exec';
 
 /** How long EOF is delayed. Ctrl-C also closes piped input, and SIGINT must arrive first. */

@@ -1,7 +1,7 @@
 import { describeRevocations } from '@muster/core/recovery/restore';
 import { adviceForKeptCredential } from '@muster/core/status/restore-problems';
 import { escapeControls } from '@muster/core/text/printable';
-import type { RestoreStatusBody } from '@muster/protocol';
+import type { RestoreStatusBody } from '@muster/protocol/bodies';
 import { shortNameList } from '@muster/cli-base/output/fold-names';
 import { isRestoreOnHold } from '@muster/cli-base/progress/wait-for-hold';
 import { machineDisplayName, machineList } from './accept-lines.ts';

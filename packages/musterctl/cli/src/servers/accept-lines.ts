@@ -1,6 +1,6 @@
 import { startsAfterAcceptance } from '@muster/core/acceptance/preview';
 import { escapeControls } from '@muster/core/text/printable';
-import type { RestoreStatusBody } from '@muster/protocol';
+import type { RestoreStatusBody } from '@muster/protocol/bodies';
 import { groupInOrder, shortNameList } from '@muster/cli-base/output/fold-names';
 import { formatTable } from '@muster/cli-base/output/table';
 import { isRestoreOnHold } from '@muster/cli-base/progress/wait-for-hold';

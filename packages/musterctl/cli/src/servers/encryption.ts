@@ -1,8 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ApiError, UnreachableError } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import { UnreachableError } from '@muster/client/endpoint';
 import { shortList } from '@muster/core/text/first-few';
 import { escapeControls } from '@muster/core/text/printable';
-import type { EncryptionBody } from '@muster/protocol';
+import type { EncryptionBody } from '@muster/protocol/bodies';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 

@@ -1,6 +1,6 @@
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
-import type { RestoreStatusBody } from '@muster/protocol';
+import type { RestoreStatusBody } from '@muster/protocol/bodies';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { groupInOrder, shortNameList } from '@muster/cli-base/output/fold-names';
 import { pollOperationOrThrow } from '@muster/cli-base/progress/poll-operation';

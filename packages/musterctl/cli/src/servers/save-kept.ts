@@ -1,14 +1,14 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { ApiError } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import type { ApiClient } from '@muster/client/client';
 import { tryOrNull } from '@muster/core/runtime/errors';
 import { groupBy } from '@muster/core/runtime/group-by';
 import { escapeControls } from '@muster/core/text/printable';
 import { hashUnitFile, tryParseUnitFile } from '@muster/core/unit-file/parser';
 import { checkUnitName } from '@muster/core/unit-file/unit-name';
-import { describeFsError } from '@muster/project-files';
-import type { RestoreStatusBody } from '@muster/protocol';
+import { describeFsError } from '@muster/project-files/disk/file-problem';
+import type { RestoreStatusBody } from '@muster/protocol/bodies';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { machineDisplayName } from './accept-lines.ts';
 

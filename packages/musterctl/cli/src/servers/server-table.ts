@@ -2,7 +2,7 @@ import { isCertificateExpiring, isDatabaseFull, isDiskLow } from '@muster/core/r
 import { forgottenServerProblem, isLocalEtcdStopped, isMemberDownOrCutOff, lacksMajority, lostAddressRemedy, noMajorityEffects, noMajoritySteps, stoppedMemberRemedy, describeQuorum } from '@muster/core/recovery/servers';
 import { escapeControls } from '@muster/core/text/printable';
 import { formatBytes } from '@muster/core/text/quantities';
-import type { ServersBody } from '@muster/protocol';
+import type { ServersBody } from '@muster/protocol/bodies';
 import { machineLabel } from '@muster/cli-base/output/machine-label';
 import type { TableCell } from '@muster/cli-base/output/table';
 import { ageText } from '@muster/cli-base/output/time-text';

@@ -1,4 +1,4 @@
-import { createApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
 import { simple } from './cli-cluster.ts';
 import type { CliCluster } from './cli-cluster.ts';
 

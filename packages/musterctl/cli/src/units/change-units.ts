@@ -1,7 +1,7 @@
-import { ApiError } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import type { ApiClient } from '@muster/client/client';
 import { parseUnitName } from '@muster/core/unit-file/unit-name';
-import type { UnitWriteRequest, UnitWriteResultBody, AwaitedUnitState } from '@muster/protocol';
+import type { UnitWriteRequest, UnitWriteResultBody, AwaitedUnitState } from '@muster/protocol/bodies';
 import {
   alreadyReportedError,
   exitStatus,

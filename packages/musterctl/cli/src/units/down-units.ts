@@ -1,4 +1,4 @@
-import { ApiError } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
 import { escapeControls } from '@muster/core/text/printable';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { hostNameRefresher } from '@muster/cli-base/connection/host-names';

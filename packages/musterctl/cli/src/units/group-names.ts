@@ -1,9 +1,9 @@
-import { ApiError } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import type { ApiClient } from '@muster/client/client';
 import { escapeGlob } from '@muster/core/text/glob';
 import { parseUnitName, templateOf } from '@muster/core/unit-file/unit-name';
-import { isUnitGlob, unitNameOf } from '@muster/project-files';
-import type { UnitBody } from '@muster/protocol';
+import { isUnitGlob, unitNameOf } from '@muster/project-files/directory/file-names';
+import type { UnitBody } from '@muster/protocol/bodies';
 import { expandBraces } from '@muster/cli-base/args/expand-braces';
 import { fetchUnitsForArguments } from './select-units.ts';
 

@@ -1,4 +1,4 @@
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { closestWordWithin } from '@muster/core/text/suggestions';
 import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 import { parseUnitName, templateOrName } from '@muster/core/unit-file/unit-name';

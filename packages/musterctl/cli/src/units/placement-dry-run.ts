@@ -1,5 +1,5 @@
 import { summarizeRefusals } from '@muster/core/text/group-reasons';
-import type { UnitsDryRunBody } from '@muster/protocol';
+import type { UnitsDryRunBody } from '@muster/protocol/bodies';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { machineLabeler, withMachineLabels } from '@muster/cli-base/output/machine-label';

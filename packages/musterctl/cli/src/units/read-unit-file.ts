@@ -7,11 +7,9 @@ import { TextEncodingError, tryOrNull, UnitFileSyntaxError } from '@muster/core/
 import { decodeText } from '@muster/core/text/decode-text';
 import { optionsWithLineNumbers, parseUnitFileOrError, serializeUnitFile } from '@muster/core/unit-file/parser';
 import type { UnitFile } from '@muster/core/unit-file/parser';
-import {
-  describeFsError,
-  quadletPlaceholderOptions,
-  readFileWithLimit,
-} from '@muster/project-files';
+import { quadletPlaceholderOptions } from '@muster/project-files/directory/quadlet-files';
+import { describeFsError } from '@muster/project-files/disk/file-problem';
+import { readFileWithLimit } from '@muster/project-files/disk/read-file';
 import { UsageError } from '@muster/cli-base/args/errors';
 
 /**

@@ -1,17 +1,15 @@
-import { ApiError } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import type { ApiClient } from '@muster/client/client';
 import { bundlesNamedIn } from '@muster/core/files/bundle-lines';
 import { tryOrNull } from '@muster/core/runtime/errors';
 import { decodeText } from '@muster/core/text/decode-text';
 import { optionsWithLineNumbers, serializeUnitFile, tryParseUnitFile } from '@muster/core/unit-file/parser';
 import { parseUnitName } from '@muster/core/unit-file/unit-name';
-import {
-  formatProblem,
-  isUnitGlob,
-  locationOfMergedLine,
-  readFileWithLimit,
-} from '@muster/project-files';
-import type { UnitWriteRequest, UnitWriteResultBody } from '@muster/protocol';
+import { isUnitGlob } from '@muster/project-files/directory/file-names';
+import { locationOfMergedLine } from '@muster/project-files/directory/merge-options';
+import { formatProblem } from '@muster/project-files/directory/problems';
+import { readFileWithLimit } from '@muster/project-files/disk/read-file';
+import type { UnitWriteRequest, UnitWriteResultBody } from '@muster/protocol/bodies';
 import { alreadyReportedError, CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import type { ProgramName } from '@muster/cli-base/args/program-name';
 import type { CommandContext } from '@muster/cli-base/connection/context';

@@ -3,22 +3,15 @@ import type { Stats } from 'node:fs';
 import path from 'node:path';
 import { quadletFileName, quadletUnitTypes, unsupportedQuadletReason } from '@muster/core/quadlet/file-names';
 import { parseUnitName, templateOf } from '@muster/core/unit-file/unit-name';
-import {
-  describeFsError,
-  diskFileReader,
-  hasUnitType,
-  inspectUnitDirectories,
-  isVolumeOrNetwork,
-  subdirectoryHint,
-  unitFileNameOf,
-  unitNameOf,
-} from '@muster/project-files';
-import type {
-  BuildSettings,
-  DirectoryProblem,
-  DirectoryUnit,
-  ImageSettings,
-} from '@muster/project-files';
+import type { BuildSettings, ImageSettings } from '@muster/project-files/directory/build-settings';
+import { diskFileReader } from '@muster/project-files/directory/disk-tree';
+import { hasUnitType, unitFileNameOf, unitNameOf } from '@muster/project-files/directory/file-names';
+import type { DirectoryProblem } from '@muster/project-files/directory/problems';
+import { isVolumeOrNetwork } from '@muster/project-files/directory/quadlet-files';
+import { inspectUnitDirectories } from '@muster/project-files/directory/read-directory';
+import type { DirectoryUnit } from '@muster/project-files/directory/read-directory';
+import { subdirectoryHint } from '@muster/project-files/directory/subdirectory-hint';
+import { describeFsError } from '@muster/project-files/disk/file-problem';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { expandBraces } from '@muster/cli-base/args/expand-braces';
 

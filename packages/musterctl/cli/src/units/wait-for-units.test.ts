@@ -1,5 +1,5 @@
-import { createApiClient } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
+import type { ApiClient } from '@muster/client/client';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { setMachineHostNames } from '@muster/cli-base/output/machine-label';
 import type { Terminal } from '@muster/cli-base/output/terminal';

@@ -1,5 +1,5 @@
 import { pluralize } from '@muster/core/text/quantities';
-import type { WaitProgressLine, AwaitedUnitState } from '@muster/protocol';
+import type { WaitProgressLine, AwaitedUnitState } from '@muster/protocol/bodies';
 import { InterruptedError, CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { withHostNames } from '@muster/cli-base/output/machine-label';

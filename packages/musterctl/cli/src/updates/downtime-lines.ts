@@ -1,6 +1,6 @@
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { shortList } from '@muster/core/text/first-few';
-import type { OsUpdatesBody } from '@muster/protocol';
+import type { OsUpdatesBody } from '@muster/protocol/bodies';
 import { hostnameLookup } from './update-lines.ts';
 
 /** Each machine costs a dry run of its drain, so a large group is only sampled. */

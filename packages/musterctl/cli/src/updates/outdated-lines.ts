@@ -1,6 +1,6 @@
 import { shortList } from '@muster/core/text/first-few';
 import { escapeControls } from '@muster/core/text/printable';
-import type { OsUpdatesBody } from '@muster/protocol';
+import type { OsUpdatesBody } from '@muster/protocol/bodies';
 
 /** The part of `musterctl updates` about units that run replaced files. Empty if there are none. */
 export function outdatedUnitLines(

@@ -1,4 +1,4 @@
-import type { OsUpdatesBody } from '@muster/protocol';
+import type { OsUpdatesBody } from '@muster/protocol/bodies';
 import { packageLines } from './package-lines.ts';
 
 const hourMs = 3_600_000;

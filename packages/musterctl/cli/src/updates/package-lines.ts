@@ -4,7 +4,7 @@ import { escapeControls } from '@muster/core/text/printable';
 import { formatTimeSpan } from '@muster/core/text/time-span';
 import { describePackages, updatesCommand } from '@muster/core/updates/package-rollout';
 import { describeUndo, rollbackSetting } from '@muster/core/updates/package-undo';
-import type { OsUpdatesBody, PackageSkipsBody } from '@muster/protocol';
+import type { OsUpdatesBody, PackageSkipsBody } from '@muster/protocol/bodies';
 import { labelAndEscape } from '@muster/cli-base/output/machine-label';
 import { formatTable } from '@muster/cli-base/output/table';
 import { ageText } from '@muster/cli-base/output/time-text';

@@ -2,7 +2,7 @@ import { groupBy } from '@muster/core/runtime/group-by';
 import { shortList } from '@muster/core/text/first-few';
 import { formatBytes } from '@muster/core/text/quantities';
 import { setReleaseCommand, updatesCommand } from '@muster/core/updates/package-rollout';
-import type { OsUpdatesBody } from '@muster/protocol';
+import type { OsUpdatesBody } from '@muster/protocol/bodies';
 
 type Rollout = NonNullable<OsUpdatesBody['packageRollouts']>[number];
 type Row = OsUpdatesBody['machines'][number];

@@ -1,6 +1,6 @@
 import { escapeControls } from '@muster/core/text/printable';
 import { formatTimeSpan } from '@muster/core/text/time-span';
-import type { OsUpdatesBody } from '@muster/protocol';
+import type { OsUpdatesBody } from '@muster/protocol/bodies';
 import { labelAndEscape, machineLabel } from '@muster/cli-base/output/machine-label';
 import { formatTable } from '@muster/cli-base/output/table';
 import type { TableCell } from '@muster/cli-base/output/table';

@@ -1,4 +1,4 @@
-import type { UnitWriteRequest } from '@muster/protocol';
+import type { UnitWriteRequest } from '@muster/protocol/bodies';
 import { httpError } from './guards.ts';
 
 /*

@@ -1,7 +1,7 @@
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { xFilesSectionName } from '@muster/core/files/bundle-section';
 import { groupBy } from '@muster/core/runtime/group-by';
-import type { PlannedUnitChangeBody as Change } from '@muster/protocol';
+import type { PlannedUnitChangeBody as Change } from '@muster/protocol/bodies';
 import { bundleChangeLines } from '@muster/artifacts/file-changes/change-lines';
 import { bundlePairKey } from '@muster/artifacts/file-changes/compare-bundles';
 import { readBundleChanges } from '@muster/artifacts/file-changes/read-changes';

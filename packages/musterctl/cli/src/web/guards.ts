@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import { ApiError } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
 import { readTcpClientUid } from './peer-user.ts';
 
 /** An access check that runs before each request is handled. @throws {ApiError} to reject it */

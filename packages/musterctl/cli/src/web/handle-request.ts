@@ -1,8 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { text as readText } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
-import { ApiError } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import type { ApiClient } from '@muster/client/client';
 import { messageOf } from '@muster/core/runtime/errors';
 import { findAllowedWebRead, parseAllowedWebWrite, asPlainObject } from './allowed-calls.ts';
 import { httpError, securityHeaders } from './guards.ts';

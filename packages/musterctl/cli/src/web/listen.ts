@@ -4,7 +4,7 @@ import { connect } from 'node:net';
 import type { Server } from 'node:net';
 import { dirname } from 'node:path';
 import { errorCodeOf } from '@muster/core/runtime/errors';
-import { describeFsError } from '@muster/project-files';
+import { describeFsError } from '@muster/project-files/disk/file-problem';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 
 /** Listens on 127.0.0.1, and returns the bound port. Port 0 picks any free one. */

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import { startRemoteExec } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
+import { startRemoteExec } from '@muster/client/remote-run';
 import { backupUnitsOf } from '@muster/core/data/backup-names';
 import { variableProblem } from '@muster/core/projects/project-variables';
 import { fetchBackupSecretName } from '../data-operations/backup-secret.ts';

@@ -1,4 +1,4 @@
-import { createApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
 import { MadeUpCluster } from '../../../../api/src/testing/made-up-cluster.ts';
 import { readAboutProject } from './project-calls.ts';
 

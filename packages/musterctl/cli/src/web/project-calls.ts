@@ -1,6 +1,6 @@
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { projectNamePattern } from '@muster/core/model/project';
-import type { JournalLine } from '@muster/protocol';
+import type { JournalLine } from '@muster/protocol/journal';
 import { formatJournalEntry, missingJournalMessage } from '@muster/cli-base/output/journal-lines';
 import { FailureLogCache } from '@muster/deploy/projects/failure-logs';
 import { addFileLocations, nullLineMapper } from '@muster/deploy/projects/located-plan';

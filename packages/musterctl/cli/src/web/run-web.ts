@@ -1,5 +1,5 @@
 import { createServer } from 'node:http';
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { untilAborted } from '@muster/core/runtime/signals';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { untilInterrupted } from '@muster/cli-base/progress/until-interrupted';

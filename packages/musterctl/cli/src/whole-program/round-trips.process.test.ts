@@ -1,4 +1,4 @@
-import { writeFiles } from '@muster/project-files/testing';
+import { writeFiles } from '@muster/project-files/testing/write-files';
 import { homeLink, SlowLink } from '../../../../dev/lab/src/slow-link.ts';
 import { m1, simple, useCliCluster } from '../testing/cli-cluster.ts';
 

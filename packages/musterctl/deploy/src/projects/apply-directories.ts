@@ -1,5 +1,5 @@
 import { xFilesSectionName } from '@muster/core/files/bundle-section';
-import type { ProjectPlanBody } from '@muster/protocol';
+import type { ProjectPlanBody } from '@muster/protocol/bodies';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { runInterruptibly } from '@muster/cli-base/progress/until-interrupted';
 import { applyProject } from './apply-project.ts';

@@ -1,4 +1,4 @@
-import type { RolloutBody } from '@muster/protocol';
+import type { RolloutBody } from '@muster/protocol/bodies';
 import { followRollout } from './apply-project.ts';
 
 const rollback = { state: 'done', reason: null } as const;

@@ -1,4 +1,4 @@
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { printUnkeptVolumeWarnings } from '@muster/cli-base/output/volume-warnings';
 import { droppedRequestsWarning } from './apply-project.ts';
 import { projectRequestFlags } from './project-options.ts';

@@ -1,7 +1,7 @@
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { atomicUndoRefusal, planAtomicUndo, reversedChanges } from '@muster/core/projects/atomic-undo';
 import type { AtomicRevision } from '@muster/core/projects/atomic-undo';
-import type { ProjectApplyRequest, RolloutBody } from '@muster/protocol';
+import type { ProjectApplyRequest, RolloutBody } from '@muster/protocol/bodies';
 import { shortNameList } from '@muster/cli-base/output/fold-names';
 import type { PlanWithLocations } from './located-plan.ts';
 

@@ -1,4 +1,4 @@
-import type { RolloutBody } from '@muster/protocol';
+import type { RolloutBody } from '@muster/protocol/bodies';
 import { clusterProblemLines } from '@muster/cli-base/output/problem-lines';
 import { withAdviceForSync } from './attempt-lines.ts';
 

@@ -1,13 +1,7 @@
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { describeAttempt } from '@muster/core/status/follow-phrase';
 import { escapeControls } from '@muster/core/text/printable';
-import type {
-  AttemptBody,
-  AttemptLogBody,
-  ClusterProblemsBody,
-  ProjectsBody,
-  RolloutBody,
-} from '@muster/protocol';
+import type { AttemptBody, AttemptLogBody, ClusterProblemsBody, ProjectsBody, RolloutBody } from '@muster/protocol/bodies';
 
 type Problem = ClusterProblemsBody['causes'][number];
 

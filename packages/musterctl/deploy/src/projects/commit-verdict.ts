@@ -1,4 +1,4 @@
-import type { AttemptBody, ProjectsBody } from '@muster/protocol';
+import type { AttemptBody, ProjectsBody } from '@muster/protocol/bodies';
 
 export type ProjectSummary = ProjectsBody['projects'][number];
 

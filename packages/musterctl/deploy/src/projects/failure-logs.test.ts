@@ -1,5 +1,5 @@
-import type { ApiClient } from '@muster/client';
-import type { RolloutBody } from '@muster/protocol';
+import type { ApiClient } from '@muster/client/client';
+import type { RolloutBody } from '@muster/protocol/bodies';
 import { earlierFailureNotes, FailureLogCache, stuckRolloutMessage } from './failure-logs.ts';
 
 const invocationId = 'a'.repeat(32);

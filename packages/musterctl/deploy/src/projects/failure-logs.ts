@@ -1,6 +1,6 @@
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { escapeControls } from '@muster/core/text/printable';
-import type { RolloutBody } from '@muster/protocol';
+import type { RolloutBody } from '@muster/protocol/bodies';
 import { shortNameList } from '@muster/cli-base/output/fold-names';
 import { labelAndEscape } from '@muster/cli-base/output/machine-label';
 import { fetchInvocationLog, indentLogLines } from '@muster/cli-base/progress/invocation-log';

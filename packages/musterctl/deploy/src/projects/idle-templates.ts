@@ -4,7 +4,7 @@ import { quotedSettingsLine } from '@muster/core/projects/start-advice';
 import { lastOption, tryParseUnitFile } from '@muster/core/unit-file/parser';
 import type { UnitFile } from '@muster/core/unit-file/parser';
 import { parseUnitName, templateOf, templateOrName } from '@muster/core/unit-file/unit-name';
-import type { ProjectApplyRequest, ProjectPlanBody } from '@muster/protocol';
+import type { ProjectApplyRequest, ProjectPlanBody } from '@muster/protocol/bodies';
 
 /** Warns of new templates of which nothing will run, unless muster.yaml asks for 0 instances. */
 export function withIdleTemplateWarnings(

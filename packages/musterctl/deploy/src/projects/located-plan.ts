@@ -1,4 +1,4 @@
-import type { ProjectPlanBody, PlannedUnitChangeBody } from '@muster/protocol';
+import type { ProjectPlanBody, PlannedUnitChangeBody } from '@muster/protocol/bodies';
 import type {
   BundleChange,
   BundleDigestPair,

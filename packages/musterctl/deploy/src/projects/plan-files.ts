@@ -4,7 +4,7 @@ import type { Digest } from '@muster/core/model/bundle';
 import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { tryParseUnitFile } from '@muster/core/unit-file/parser';
 import { templateOf } from '@muster/core/unit-file/unit-name';
-import type { ProjectApplyRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol/bodies';
 import type { BundleDigestPair } from '@muster/artifacts/file-changes/compare-bundles';
 import type { PlanBundleSources } from '@muster/artifacts/file-changes/read-changes';
 import type { UnitChangeWithPath, PlanWithLocations } from './located-plan.ts';

@@ -1,7 +1,7 @@
-import { ApiError } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import type { ApiClient } from '@muster/client/client';
 import { escapeControls } from '@muster/core/text/printable';
-import type { ProjectApplyRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol/bodies';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { importBundleUploader } from '@muster/artifacts/files/files-resolver';
 import type { LocalBundles } from '@muster/artifacts/files/local-bundle';

@@ -2,27 +2,20 @@ import { dirname } from 'node:path';
 import { maxProjectUnits } from '@muster/core/model/project';
 import { dockerfileSourceOf } from '@muster/core/quadlet/images';
 import { templateOf } from '@muster/core/unit-file/unit-name';
-import {
-  DirectoryError,
-  diskFileReader,
-  findComposeLayers,
-  ignoredSubdirectoryWarnings,
-  locationOfMergedLine,
-  markDirtyIfSourcesChanged,
-  readCheckedOutCommit,
-  readUnitDirectories,
-  selectDeployment,
-} from '@muster/project-files';
-import type {
-  BuilderSettings,
-  BuildSettings,
-  ComposeClusterFacts,
-  DirectoryUnit,
-  FileSystemReader,
-  ImageSettings,
-  SelectedDeployment,
-} from '@muster/project-files';
-import type { ProjectApplyRequest } from '@muster/protocol';
+import { findComposeLayers } from '@muster/project-files/compose/find-layers';
+import type { ComposeClusterFacts } from '@muster/project-files/compose/load-project';
+import type { BuilderSettings, BuildSettings, ImageSettings } from '@muster/project-files/directory/build-settings';
+import { diskFileReader } from '@muster/project-files/directory/disk-tree';
+import type { FileSystemReader } from '@muster/project-files/directory/file-tree';
+import { locationOfMergedLine } from '@muster/project-files/directory/merge-options';
+import { DirectoryError } from '@muster/project-files/directory/problems';
+import { markDirtyIfSourcesChanged, readCheckedOutCommit } from '@muster/project-files/directory/read-commit';
+import { readUnitDirectories } from '@muster/project-files/directory/read-directory';
+import type { DirectoryUnit } from '@muster/project-files/directory/read-directory';
+import { ignoredSubdirectoryWarnings } from '@muster/project-files/directory/subdirectory-hint';
+import { selectDeployment } from '@muster/project-files/environments/select-environment';
+import type { SelectedDeployment } from '@muster/project-files/environments/select-environment';
+import type { ProjectApplyRequest } from '@muster/protocol/bodies';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import type { BuildRequest, ProjectBuild } from '@muster/artifacts/builds/project-build';
 import { pinQuadletImages } from '@muster/artifacts/compose/unit-images';
@@ -128,7 +121,7 @@ export async function readDeployment(
       'a deployer cannot sync a Compose file, because a sandboxed project has no containers: write unit files, or sync as an admin',
     );
   // Other projects start faster without the YAML library.
-  const { readComposeDirectory } = await import('@muster/project-files/read-compose');
+  const { readComposeDirectory } = await import('@muster/project-files/compose/read-compose');
   const { prepareComposeDeployment } = await import('@muster/artifacts/compose/prepare-deployment');
   const buildMode = source.origin === undefined ? 'build' : 'refuse';
   const { environment } = context;

@@ -1,6 +1,6 @@
-import type { EnvironmentOptions } from '@muster/project-files';
+import type { EnvironmentOptions } from '@muster/project-files/environments/environment';
 import type { Command } from 'commander';
-import type { ProjectApplyRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol/bodies';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { parseCount, parseProjectName } from '@muster/cli-base/args/option-values';
 import { withEnvironmentOptions } from '@muster/artifacts/environments/environment-options';

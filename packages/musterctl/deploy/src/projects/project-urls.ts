@@ -1,5 +1,5 @@
 import { escapeControls } from '@muster/core/text/printable';
-import type { RoutesBody } from '@muster/protocol';
+import type { RoutesBody } from '@muster/protocol/bodies';
 
 /** A URL at which a project is published. */
 export interface ProjectUrl {

@@ -1,7 +1,7 @@
 import { generatedSecretsOf, sshKeyTemplate } from '@muster/core/options/generated-secrets';
 import { escapeControls } from '@muster/core/text/printable';
 import { parseUnitFile } from '@muster/core/unit-file/parser';
-import type { ProjectApplyRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol/bodies';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import type { OutputOptions } from '@muster/cli-base/output/print-data';
 

@@ -1,9 +1,9 @@
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { messageOf } from '@muster/core/runtime/errors';
 import { escapeControls } from '@muster/core/text/printable';
 import { formatTimeSpan } from '@muster/core/text/time-span';
 import { parseUnitName, templateOrName } from '@muster/core/unit-file/unit-name';
-import type { RolloutBody } from '@muster/protocol';
+import type { RolloutBody } from '@muster/protocol/bodies';
 import { shortNameList } from '@muster/cli-base/output/fold-names';
 import { labelAndEscape, withMachineLabels } from '@muster/cli-base/output/machine-label';
 import type { Terminal } from '@muster/cli-base/output/terminal';

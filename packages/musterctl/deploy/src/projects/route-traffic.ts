@@ -1,7 +1,7 @@
-import { ApiError } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import type { ApiClient } from '@muster/client/client';
 import { fallbackOnError } from '@muster/core/runtime/errors';
-import type { TrafficBody } from '@muster/protocol';
+import type { TrafficBody } from '@muster/protocol/bodies';
 
 /** Returns the last minute's traffic, or null if musterd cannot tell, as on a worker. */
 export function fetchTraffic(client: ApiClient, project?: string): Promise<TrafficBody | null> {

@@ -1,4 +1,4 @@
-import type { AttemptBody, ProjectsBody, TimersBody } from '@muster/protocol';
+import type { AttemptBody, ProjectsBody, TimersBody } from '@muster/protocol/bodies';
 import { judgeCommit } from './commit-verdict.ts';
 import type { CommitEvidence, ProjectSummary } from './commit-verdict.ts';
 import { CommitObserver } from './wait-for-commit.ts';

@@ -1,5 +1,6 @@
-import { ApiError, UnreachableError } from '@muster/client';
-import type { RolloutBody } from '@muster/protocol';
+import { ApiError } from '@muster/client/api-error';
+import { UnreachableError } from '@muster/client/endpoint';
+import type { RolloutBody } from '@muster/protocol/bodies';
 import { waitForRollout } from './wait-for-rollout.ts';
 import type { RolloutWaitOptions } from './wait-for-rollout.ts';
 

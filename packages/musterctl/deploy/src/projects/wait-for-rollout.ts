@@ -1,7 +1,8 @@
-import { nullOnErrorCode, UnreachableError } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { nullOnErrorCode } from '@muster/client/api-error';
+import type { ApiClient } from '@muster/client/client';
+import { UnreachableError } from '@muster/client/endpoint';
 import { hasFailedUnit, stuckRolloutMs } from '@muster/core/projects/atomic-undo';
-import type { RolloutBody } from '@muster/protocol';
+import type { RolloutBody } from '@muster/protocol/bodies';
 import { isUnavailableError } from '@muster/cli-base/connection/api-errors';
 import { pollOperation } from '@muster/cli-base/progress/poll-operation';
 import type { WaitContext } from '@muster/cli-base/progress/poll-operation';

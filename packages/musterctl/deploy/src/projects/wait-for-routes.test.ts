@@ -1,4 +1,4 @@
-import type { RoutesBody } from '@muster/protocol';
+import type { RoutesBody } from '@muster/protocol/bodies';
 import { evaluateRouteReadiness } from './wait-for-routes.ts';
 
 type Route = RoutesBody['routes'][number];

@@ -1,5 +1,5 @@
 import type { Terminal } from '@muster/cli-base/output/terminal';
-import type { AttemptRequest, ProjectsBody } from '@muster/protocol';
+import type { AttemptRequest, ProjectsBody } from '@muster/protocol/bodies';
 import { AttemptRecorder } from './attempt-recorder.ts';
 
 test('the log of a commit that was applied ends with the warnings about it', async () => {

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { withImagePins } from '@muster/core/quadlet/pinned-images';
 import { succeeds, tryOrNull } from '@muster/core/runtime/errors';
 import { parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
-import type { ProjectApplyRequest } from '@muster/protocol';
+import type { ProjectApplyRequest } from '@muster/protocol/bodies';
 import type { CommitVariables } from './commit-variables.ts';
 
 /** The result of reading a commit. */

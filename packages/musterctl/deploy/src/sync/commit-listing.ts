@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { describeFsError } from '@muster/project-files';
+import { describeFsError } from '@muster/project-files/disk/file-problem';
 import {
   emptySourceEntry,
   ignoreFileName,

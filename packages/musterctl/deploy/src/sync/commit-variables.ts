@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { readBuildVariables } from '@muster/builds/build-variables';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 

@@ -6,7 +6,7 @@ import { readdirSync, symlinkSync } from 'node:fs';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import path from 'node:path';
-import { writeFiles } from '@muster/project-files/testing';
+import { writeFiles } from '@muster/project-files/testing/write-files';
 import { makeTls } from '../../../../api/src/testing/make-tls.ts';
 import { firstId, TrustedCluster } from '../../../../api/src/testing/trusted-cluster.ts';
 import { useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';

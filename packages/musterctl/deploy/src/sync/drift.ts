@@ -1,5 +1,5 @@
 import { escapeControls } from '@muster/core/text/printable';
-import type { ProjectPlanBody, PlannedUnitChangeBody } from '@muster/protocol';
+import type { ProjectPlanBody, PlannedUnitChangeBody } from '@muster/protocol/bodies';
 import { groupInOrder, shortNameList } from '@muster/cli-base/output/fold-names';
 
 /** How the cluster differs from a commit that an earlier sync has applied. */

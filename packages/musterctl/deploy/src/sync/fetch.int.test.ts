@@ -8,7 +8,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { tryOrNull } from '@muster/core/runtime/errors';
-import { writeFiles } from '@muster/project-files/testing';
+import { writeFiles } from '@muster/project-files/testing/write-files';
 import { until } from '../../../../registry/src/testing/fixture.ts';
 import { useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';
 

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { escapeControls } from '@muster/core/text/printable';
-import { describeFsError } from '@muster/project-files';
+import { describeFsError } from '@muster/project-files/disk/file-problem';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import type { GitLogin } from './git.ts';
 

@@ -1,8 +1,8 @@
 import { posix } from 'node:path';
 import ignore from 'ignore';
 import type { Ignore } from 'ignore';
-import { nullOnErrorCode } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { nullOnErrorCode } from '@muster/client/api-error';
+import type { ApiClient } from '@muster/client/client';
 import { tryOrNull } from '@muster/core/runtime/errors';
 import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { escapeControls } from '@muster/core/text/printable';

@@ -1,10 +1,10 @@
-import { ApiError } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import type { ApiClient } from '@muster/client/client';
 import { bundlesNamedIn } from '@muster/core/files/bundle-lines';
 import { isCommitHeld, isCommitUndone } from '@muster/core/projects/commit-fate';
 import { previewPoolName } from '@muster/core/projects/previews';
 import { escapeControls } from '@muster/core/text/printable';
-import type { ProjectsBody, RolloutBody } from '@muster/protocol';
+import type { ProjectsBody, RolloutBody } from '@muster/protocol/bodies';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';

@@ -1,4 +1,4 @@
-import type { EventBody } from '@muster/protocol';
+import type { EventBody } from '@muster/protocol/schemas/event';
 import { fillMissingEventTimes, toEventEntry } from '../model/events.ts';
 import type { EventEntry } from '../model/events.ts';
 import { readEvents } from './read-events.ts';

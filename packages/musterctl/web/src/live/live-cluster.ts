@@ -1,4 +1,4 @@
-import type { EventBody } from '@muster/protocol';
+import type { EventBody } from '@muster/protocol/schemas/event';
 import { buildCluster } from '../model/cluster.ts';
 import type { Cluster } from '../model/cluster.ts';
 import { ClusterFetcher } from './cluster-fetcher.ts';

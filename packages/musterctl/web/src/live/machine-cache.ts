@@ -1,4 +1,4 @@
-import type { EventBody } from '@muster/protocol';
+import type { EventBody } from '@muster/protocol/schemas/event';
 import type { ClusterResponses, LastKnownMachine } from '../model/cluster.ts';
 import { readEvents } from './read-events.ts';
 

@@ -1,4 +1,5 @@
-import type { ErrorBody, EventBody } from '@muster/protocol';
+import type { ErrorBody } from '@muster/protocol/bodies';
+import type { EventBody } from '@muster/protocol/schemas/event';
 import { RequestError, streamResponseLines } from './requests.ts';
 
 /** The stream is aborted after this long without data. musterd sends a keep-alive every 15 s. */

@@ -1,4 +1,4 @@
-import type { ErrorBody } from '@muster/protocol';
+import type { ErrorBody } from '@muster/protocol/bodies';
 import { loadFromStorage, saveToStorage } from './storage.ts';
 import { sleep } from './waiting.ts';
 

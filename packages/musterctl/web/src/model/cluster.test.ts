@@ -1,5 +1,5 @@
-import { createApiClient } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
+import type { ApiClient } from '@muster/client/client';
 import { MadeUpCluster } from '../../../../api/src/testing/made-up-cluster.ts';
 import { buildCluster } from './cluster.ts';
 import type { Cluster, ClusterResponses } from './cluster.ts';

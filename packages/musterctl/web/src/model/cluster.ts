@@ -1,15 +1,4 @@
-import type {
-  ClusterProblemsBody,
-  ClusterBody,
-  DrainProgressBody,
-  FailedChangesBody,
-  MachineBody,
-  ProjectsBody,
-  UnitStatesBody,
-  UnitBody,
-  UnitStateBody,
-  OsUpdatesBody,
-} from '@muster/protocol';
+import type { ClusterProblemsBody, ClusterBody, DrainProgressBody, FailedChangesBody, MachineBody, ProjectsBody, UnitStatesBody, UnitBody, UnitStateBody, OsUpdatesBody } from '@muster/protocol/bodies';
 import { evaluateCopyStatus, worseStatus } from './status.ts';
 import type { DisplayStatus } from './status.ts';
 import { naturalOrder } from './text.ts';

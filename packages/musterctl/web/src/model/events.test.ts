@@ -1,4 +1,4 @@
-import { createApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
 import { idOf, MadeUpCluster } from '../../../../api/src/testing/made-up-cluster.ts';
 import { groupEventsIntoLines, toEventEntry } from './events.ts';
 import type { EventEntry } from './events.ts';

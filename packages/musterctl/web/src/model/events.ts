@@ -1,7 +1,7 @@
 import { conditionOf } from '@muster/core/status/condition';
 import { needsAttention } from '@muster/core/status/failure-phrases';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
-import type { EventBody } from '@muster/protocol';
+import type { EventBody } from '@muster/protocol/schemas/event';
 import { formatNumber, isTemplate } from './text.ts';
 
 /** The fields of an event that the page keeps. */

@@ -1,4 +1,4 @@
-import type { OsUpdatesBody } from '@muster/protocol';
+import type { OsUpdatesBody } from '@muster/protocol/bodies';
 import type { Machine } from './cluster.ts';
 import { machineUpdates } from './os-updates.ts';
 import { mainProblems, reportedHealth, splitCommand, withHostNames } from './problems.ts';

@@ -1,4 +1,4 @@
-import type { ClusterProblemsBody } from '@muster/protocol';
+import type { ClusterProblemsBody } from '@muster/protocol/bodies';
 import type { Cluster } from './cluster.ts';
 import type { DisplayStatus, Route } from './status.ts';
 

@@ -1,5 +1,5 @@
 import { concernsProject } from '@muster/core/status/project-problems';
-import type { ProjectsBody } from '@muster/protocol';
+import type { ProjectsBody } from '@muster/protocol/bodies';
 import type { Cluster, Copy } from './cluster.ts';
 import { concernsRoute, mainProblems } from './problems.ts';
 import type { Problem } from './problems.ts';

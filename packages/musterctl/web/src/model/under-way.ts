@@ -1,6 +1,6 @@
 import { groupBy } from '@muster/core/runtime/group-by';
 import { shortList } from '@muster/core/text/first-few';
-import type { OsUpdatesBody } from '@muster/protocol';
+import type { OsUpdatesBody } from '@muster/protocol/bodies';
 import type { Cluster, ClusterResponses } from './cluster.ts';
 import { formatNumber, joinWithDots, pluralize } from './text.ts';
 

@@ -1,5 +1,5 @@
 import { describeAttempt } from '@muster/core/status/follow-phrase';
-import type { AttemptBody, AttemptLogBody } from '@muster/protocol';
+import type { AttemptBody, AttemptLogBody } from '@muster/protocol/bodies';
 import { usePolledJson, useRightsOnProject } from './hooks.ts';
 import { Text } from './text.tsx';
 

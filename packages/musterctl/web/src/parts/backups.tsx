@@ -1,7 +1,7 @@
 import { backupUnitsOf } from '@muster/core/data/backup-names';
 import { shortList } from '@muster/core/text/first-few';
 import { formatBytes } from '@muster/core/text/quantities';
-import type { DataBackupsBody } from '@muster/protocol';
+import type { DataBackupsBody } from '@muster/protocol/bodies';
 import { requestJson } from '../live/requests.ts';
 import { reportedHealth } from '../model/problems.ts';
 import type { Problems } from '../model/problems.ts';

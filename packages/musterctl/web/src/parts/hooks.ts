@@ -1,6 +1,6 @@
 import { createContext } from 'preact';
 import { useContext, useEffect, useState } from 'preact/hooks';
-import type { MachineDetailsBody, RoutesBody } from '@muster/protocol';
+import type { MachineDetailsBody, RoutesBody } from '@muster/protocol/bodies';
 import type { EventLog } from '../live/event-log.ts';
 import { messageOf, requestJson } from '../live/requests.ts';
 import type { UserPermissions } from '../live/requests.ts';

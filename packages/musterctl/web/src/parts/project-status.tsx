@@ -1,7 +1,7 @@
 import { useMemo } from 'preact/hooks';
 import { groupBy } from '@muster/core/runtime/group-by';
 import { shortList } from '@muster/core/text/first-few';
-import type { RolloutBody } from '@muster/protocol';
+import type { RolloutBody } from '@muster/protocol/bodies';
 import { projectHealth, revisionSource } from '../model/project.ts';
 import { problemsFirst } from '../model/status.ts';
 import { isTemplate, joinWithDots } from '../model/text.ts';

@@ -1,4 +1,4 @@
-import type { RoutesBody } from '@muster/protocol';
+import type { RoutesBody } from '@muster/protocol/bodies';
 import { ShowMoreList } from './controls.tsx';
 import { usePolledJson } from './hooks.ts';
 import { Text } from './text.tsx';

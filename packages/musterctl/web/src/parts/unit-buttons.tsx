@@ -1,5 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { UnitWriteRequest, UnitsWrittenBody } from '@muster/protocol';
+import type { UnitWriteRequest, UnitsWrittenBody } from '@muster/protocol/bodies';
 import { messageOf, requestJson } from '../live/requests.ts';
 import type { Unit } from '../model/cluster.ts';
 import { formatTimeOfDay, pluralize } from '../model/text.ts';

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import type { UsageHistoryBody } from '@muster/protocol';
+import type { UsageHistoryBody } from '@muster/protocol/bodies';
 import { minuteMs } from '../model/events.ts';
 import { roundUpScale, runsOf, stepPaths } from '../model/plots.ts';
 import { formatBytes, formatDuration, formatNumber, formatTimeOfDay } from '../model/text.ts';

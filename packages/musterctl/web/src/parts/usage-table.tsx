@@ -2,7 +2,7 @@ import { useRef } from 'preact/hooks';
 import { usageBetweenSamples } from '@muster/core/model/usage';
 import type { CopyUsage } from '@muster/core/model/usage';
 import { formatBytes } from '@muster/core/text/quantities';
-import type { UsageBody } from '@muster/protocol';
+import type { UsageBody } from '@muster/protocol/bodies';
 import { requestJson } from '../live/requests.ts';
 import { sleep } from '../live/waiting.ts';
 import { machineName } from '../model/cluster.ts';

@@ -1,4 +1,4 @@
-import type { VariablesBody, VariablesWrittenBody } from '@muster/protocol';
+import type { VariablesBody, VariablesWrittenBody } from '@muster/protocol/bodies';
 import { requestJson } from '../live/requests.ts';
 import { ShowMoreList } from './controls.tsx';
 import { useAction, usePolledJson, useRightsOnProject } from './hooks.ts';

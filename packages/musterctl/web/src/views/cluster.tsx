@@ -1,6 +1,6 @@
 import { groupBy } from '@muster/core/runtime/group-by';
 import type { ClusterProblemCode } from '@muster/core/status/problems';
-import type { RoutesBody } from '@muster/protocol';
+import type { RoutesBody } from '@muster/protocol/bodies';
 import type { Machine } from '../model/cluster.ts';
 import { machineUpdates } from '../model/os-updates.ts';
 import {

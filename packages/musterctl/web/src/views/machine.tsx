@@ -1,5 +1,5 @@
 import { useMemo } from 'preact/hooks';
-import type { MachineBody, MachineUsageBody } from '@muster/protocol';
+import type { MachineBody, MachineUsageBody } from '@muster/protocol/bodies';
 import { machineBadge } from '../model/cluster.ts';
 import type { Machine } from '../model/cluster.ts';
 import { problemsFirst } from '../model/status.ts';

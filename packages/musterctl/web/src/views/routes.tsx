@@ -1,6 +1,6 @@
 import { useRef, useState } from 'preact/hooks';
 import { shortList } from '@muster/core/text/first-few';
-import type { RoutesBody } from '@muster/protocol';
+import type { RoutesBody } from '@muster/protocol/bodies';
 import { machineName } from '../model/cluster.ts';
 import { concernsRoute } from '../model/problems.ts';
 import {

@@ -2,7 +2,7 @@ import { useMemo, useRef, useState } from 'preact/hooks';
 import { groupBy } from '@muster/core/runtime/group-by';
 import { shortList } from '@muster/core/text/first-few';
 import { parseUnitName } from '@muster/core/unit-file/unit-name';
-import type { PlacementExplainBody, UnitDetailBody } from '@muster/protocol';
+import type { PlacementExplainBody, UnitDetailBody } from '@muster/protocol/bodies';
 import { unitApiPath } from '../live/requests.ts';
 import { machineName } from '../model/cluster.ts';
 import type { Copy, Unit } from '../model/cluster.ts';

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { selectedFiles } from '@muster/core/files/selection';
-import { gzipFileStream } from '@muster/files';
+import { gzipFileStream } from '@muster/files/stream/pack';
 import { waitFor } from '@muster/lab/lab';
 import type { Row } from '../../row.ts';
 import { program, programBundle } from '../member-parts.ts';

@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { InstallScope, PackageReport } from '@muster/core/model/package-updates';
 import { AptRepository, fileServer } from '@muster/lab/fixtures/apt-repository';
-import { runProgram } from '@muster/systemd';
-import { Apt } from '@muster/updates';
+import { runProgram } from '@muster/systemd/programs/run-program';
+import { Apt } from '@muster/updates/apt/apt';
 
 /*
  * The real apt and dpkg manage a directory here. The lab tests cover the transient units.

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { SampleMachine } from '@muster/lab/samples/sample';
-import { FileCheckpointStore } from '@muster/systemd';
+import { FileCheckpointStore } from '@muster/systemd/manager/checkpoint-store';
 import { planUnitTask } from '../../../../../agent/src/decide/plan.ts';
 import type { UnitTask } from '../../../../../agent/src/decide/unit-task.ts';
-import { EtcdIdentityFile } from '../../../../../host/src/index.ts';
+import { EtcdIdentityFile } from '../../../../../host/src/state-files/store-identity-file.ts';
 import { silentLog } from '../../../../../registry/src/fake-registry.ts';
 import { readRunMark } from '../../../../../systemd/src/files/run-marks.ts';
 import { ManagedUnitFiles } from '../../../../../systemd/src/files/unit-files.ts';

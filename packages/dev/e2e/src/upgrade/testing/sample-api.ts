@@ -1,13 +1,13 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
-import { createApiServer } from '@muster/api';
+import { createApiServer } from '@muster/api/server';
 import type { BundleStore } from '@muster/core/interfaces/bundle-store';
 import type { UnitInspector } from '@muster/core/interfaces/inspector';
 import type { Clock } from '@muster/core/runtime/clock';
 import type { Sample } from '@muster/lab/samples/sample';
-import { eventKey } from '@muster/registry';
-import { restoreBundles, unpackBackup } from '../../../../../cluster-backup/src/index.ts';
-import { openBundleStore } from '../../../../../files/src/index.ts';
+import { eventKey } from '@muster/registry/store/store';
+import { restoreBundles, unpackBackup } from '../../../../../cluster-backup/src/unpack.ts';
+import { openBundleStore } from '../../../../../files/src/store/bundle-store.ts';
 import { builtPrograms } from '../../../../../musterctl/cli/src/testing/built-programs.ts';
 import { silentLog } from '../../../../../registry/src/fake-registry.ts';
 import { realClock } from '../../../../../registry/src/store/real-clock.ts';

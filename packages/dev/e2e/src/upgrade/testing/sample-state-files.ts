@@ -2,17 +2,16 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readMachineNotes } from '@muster/core/recovery/machine-notes';
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import { MemoryStore, openFakeRegistry } from '@muster/registry';
-import type { Registry } from '@muster/registry';
+import { openFakeRegistry } from '@muster/registry/fake-registry';
+import { MemoryStore } from '@muster/registry/memory/memory-store';
+import type { Registry } from '@muster/registry/registry';
 import { memoryUnitHost } from '@muster/sim/in-memory/unit-host';
-import {
-  AssignmentFile,
-  EtcdIdentityFile,
-  MachineLeaseFile,
-  openNumberMapFile,
-  readMembership,
-  recordFile,
-} from '../../../../../host/src/index.ts';
+import { readMembership } from '../../../../../host/src/config/membership.ts';
+import { AssignmentFile } from '../../../../../host/src/state-files/assignment-file.ts';
+import { MachineLeaseFile } from '../../../../../host/src/state-files/lease-file.ts';
+import { openNumberMapFile } from '../../../../../host/src/state-files/map-files.ts';
+import { recordFile } from '../../../../../host/src/state-files/state-file.ts';
+import { EtcdIdentityFile } from '../../../../../host/src/state-files/store-identity-file.ts';
 import { FirewallPolicySource } from '../../../../../network/src/firewall/policy-source.ts';
 import { IsolationPolicySource } from '../../../../../network/src/isolation/policy-source.ts';
 import { openBundleTimestampsFile } from '../../../../../provision/src/files/store-files.ts';

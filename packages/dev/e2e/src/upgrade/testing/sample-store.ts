@@ -2,8 +2,9 @@ import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Clock } from '@muster/core/runtime/clock';
 import type { Files, Sample } from '@muster/lab/samples/sample';
-import { MemoryStore, openFakeRegistry } from '@muster/registry';
-import type { Registry } from '@muster/registry';
+import { openFakeRegistry } from '@muster/registry/fake-registry';
+import { MemoryStore } from '@muster/registry/memory/memory-store';
+import type { Registry } from '@muster/registry/registry';
 import { createKeyBuilder } from '../../../../../registry/src/records/keys.ts';
 
 export const keys = createKeyBuilder('/muster');

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import path from 'node:path';
-import { isRenewalDue } from '@muster/trust';
+import { isRenewalDue } from '@muster/trust/validity';
 import { firstId, TrustedCluster } from '../../../../../api/src/testing/trusted-cluster.ts';
 import { remove } from '../../../../../registry/src/store/store.ts';
 import { CliCluster, simple } from '../../testing/cli-cluster.ts';

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import type { ApiClient } from '@muster/client';
-import type { IdentityBody } from '@muster/protocol';
-import { describeRole } from '@muster/trust';
+import type { ApiClient } from '@muster/client/client';
+import type { IdentityBody } from '@muster/protocol/bodies';
+import { describeRole } from '@muster/trust/tokens';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import {

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { escapeControls } from '@muster/core/text/printable';
-import { certificateExpiryOf } from '@muster/trust';
+import { certificateExpiryOf } from '@muster/trust/validity';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { localApiSocket } from '@muster/cli-base/connection/endpoint-option';

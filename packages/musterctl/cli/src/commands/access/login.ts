@@ -1,6 +1,6 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import { urlOfAddress, WrongClusterError } from '@muster/client';
+import { urlOfAddress, WrongClusterError } from '@muster/client/join-cluster';
 import { InvalidInputError } from '@muster/core/runtime/errors';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import { readTokenArgument } from '@muster/cli-base/args/read-secret';

@@ -4,8 +4,9 @@ import { accessRoles, allProjects, isMachineRole } from '@muster/core/model/acce
 import type { AccessRole } from '@muster/core/model/access';
 import { InvalidInputError } from '@muster/core/runtime/errors';
 import { parseTimeSpan } from '@muster/core/text/time-span';
-import type { TokenInfoBody } from '@muster/protocol';
-import { apiPort, idOfToken, describeRole } from '@muster/trust';
+import type { TokenInfoBody } from '@muster/protocol/bodies';
+import { apiPort } from '@muster/trust/names';
+import { idOfToken, describeRole } from '@muster/trust/tokens';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { parseProjectName } from '@muster/cli-base/args/option-values';
 import type { CommandContext } from '@muster/cli-base/connection/context';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { MachinesDeclaredLostBody } from '@muster/protocol';
+import type { MachinesDeclaredLostBody } from '@muster/protocol/bodies';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { CordonBody } from '@muster/protocol';
+import type { CordonBody } from '@muster/protocol/bodies';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import {
   findMachines,

@@ -1,6 +1,6 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { DiskUsageBody } from '@muster/protocol';
+import type { DiskUsageBody } from '@muster/protocol/bodies';
 import { m1, m2, useCliCluster } from '../../testing/cli-cluster.ts';
 
 const cli = useCliCluster();

@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
-import { ApiError } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import type { ApiClient } from '@muster/client/client';
 import { forEachLimited } from '@muster/core/runtime/concurrency';
 import { escapeControls } from '@muster/core/text/printable';
 import { formatBytes, pluralize } from '@muster/core/text/quantities';
-import type { DiskFreedBody, DiskUsageBody } from '@muster/protocol';
+import type { DiskFreedBody, DiskUsageBody } from '@muster/protocol/bodies';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { findMachineWithoutEtcd, machineArgHelp } from '@muster/cli-base/connection/find-machine';

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { connect } from 'node:net';
 import type { Command } from 'commander';
-import { unreachableError } from '@muster/client';
+import { unreachableError } from '@muster/client/endpoint';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 

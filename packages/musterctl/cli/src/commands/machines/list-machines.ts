@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
-import { ApiError } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import type { ApiClient } from '@muster/client/client';
 import { forEachLimited } from '@muster/core/runtime/concurrency';
 import { fallbackOnError } from '@muster/core/runtime/errors';
 import { formatBytes } from '@muster/core/text/quantities';
-import type { AbsentMachineBody, MachineBody, MachineUsageBody } from '@muster/protocol';
+import type { AbsentMachineBody, MachineBody, MachineUsageBody } from '@muster/protocol/bodies';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { collectRepeatedOption } from '@muster/cli-base/args/option-values';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { MachineForgottenBody, MachineBody } from '@muster/protocol';
+import type { MachineForgottenBody, MachineBody } from '@muster/protocol/bodies';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { findAbsentMachines, machineArgHelp } from '@muster/cli-base/connection/find-machine';

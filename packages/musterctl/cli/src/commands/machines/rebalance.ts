@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import type { ApiClient } from '@muster/client';
-import type { RebalanceProgressBody } from '@muster/protocol';
+import type { ApiClient } from '@muster/client/client';
+import type { RebalanceProgressBody } from '@muster/protocol/bodies';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import { parseCount } from '@muster/cli-base/args/option-values';
 import type { CommandContext } from '@muster/cli-base/connection/context';

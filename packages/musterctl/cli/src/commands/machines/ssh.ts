@@ -1,9 +1,9 @@
 import { constants } from 'node:os';
-import { unitNameOf } from '@muster/project-files';
+import { unitNameOf } from '@muster/project-files/directory/file-names';
 import type { Command } from 'commander';
-import { nullOnStatus } from '@muster/client';
-import type { ApiClient } from '@muster/client';
-import type { MachineBody, UnitBody } from '@muster/protocol';
+import { nullOnStatus } from '@muster/client/api-error';
+import type { ApiClient } from '@muster/client/client';
+import type { MachineBody, UnitBody } from '@muster/protocol/bodies';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import type { EndpointOptions } from '@muster/cli-base/connection/endpoint-option';

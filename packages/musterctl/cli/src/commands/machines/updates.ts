@@ -3,7 +3,7 @@ import { messageOf } from '@muster/core/runtime/errors';
 import { parseTimeSpan } from '@muster/core/text/time-span';
 import { updatesCommand } from '@muster/core/updates/package-rollout';
 import { parseUpdateWindow } from '@muster/core/updates/window';
-import type { PackageAction, PackageSkipRequest, UpdateGroupPatch } from '@muster/protocol';
+import type { PackageAction, PackageSkipRequest, UpdateGroupPatch } from '@muster/protocol/bodies';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';

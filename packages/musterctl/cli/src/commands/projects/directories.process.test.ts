@@ -1,5 +1,5 @@
 import { simple, useCliCluster } from '../../testing/cli-cluster.ts';
-import { writeFiles } from '@muster/project-files/testing';
+import { writeFiles } from '@muster/project-files/testing/write-files';
 
 const cli = useCliCluster();
 const lint = (...args: string[]) =>

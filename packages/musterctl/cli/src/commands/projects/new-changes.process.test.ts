@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { writeFiles } from '@muster/project-files/testing';
+import { writeFiles } from '@muster/project-files/testing/write-files';
 import { firstId, TrustedCluster } from '../../../../../api/src/testing/trusted-cluster.ts';
 import { useCliCluster } from '../../testing/cli-cluster.ts';
 

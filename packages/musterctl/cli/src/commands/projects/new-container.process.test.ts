@@ -1,8 +1,8 @@
 // suite: quick
 import { appendFileSync, existsSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
-import { writeFiles } from '@muster/project-files/testing';
-import type { Files } from '@muster/project-files/testing';
+import { writeFiles } from '@muster/project-files/testing/write-files';
+import type { Files } from '@muster/project-files/testing/write-files';
 import { useCliCluster } from '../../testing/cli-cluster.ts';
 import type { Ended } from '../../testing/cli-cluster.ts';
 

@@ -1,9 +1,9 @@
 // suite: quick
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
-import { readUnitDirectories } from '@muster/project-files';
-import { writeFiles } from '@muster/project-files/testing';
-import type { Files } from '@muster/project-files/testing';
+import { readUnitDirectories } from '@muster/project-files/directory/read-directory';
+import { writeFiles } from '@muster/project-files/testing/write-files';
+import type { Files } from '@muster/project-files/testing/write-files';
 import { useCliCluster } from '../../testing/cli-cluster.ts';
 import type { Ended } from '../../testing/cli-cluster.ts';
 

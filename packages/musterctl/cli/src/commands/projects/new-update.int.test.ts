@@ -6,7 +6,7 @@ import { createServer } from 'node:https';
 import type { Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import path from 'node:path';
-import { writeFiles } from '@muster/project-files/testing';
+import { writeFiles } from '@muster/project-files/testing/write-files';
 import { makeTls } from '../../../../../api/src/testing/make-tls.ts';
 import { useCliCluster } from '../../testing/cli-cluster.ts';
 

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { stackNames } from '@muster/new-project/stack-templates';
 import { useCliCluster } from '../../testing/cli-cluster.ts';
 import type { Ended } from '../../testing/cli-cluster.ts';
-import { writeFiles } from '@muster/project-files/testing';
+import { writeFiles } from '@muster/project-files/testing/write-files';
 
 const cli = useCliCluster();
 const run = (line: string): Promise<Ended> =>

@@ -1,6 +1,6 @@
 import { statSync } from 'node:fs';
 import { basename, relative, sep } from 'node:path';
-import { readEnabledUnits } from '@muster/project-files';
+import { readEnabledUnits } from '@muster/project-files/directory/read-enabled-units';
 import { Argument, InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { exactHostProblem } from '@muster/core/model/route';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { hostInEnvironment } from '@muster/core/model/route';
 import { previewPoolName } from '@muster/core/projects/previews';
 import { closestWordWithin } from '@muster/core/text/suggestions';

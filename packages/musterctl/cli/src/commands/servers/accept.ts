@@ -1,7 +1,8 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { ApiError, UnreachableError } from '@muster/client';
-import type { RestoreStatusBody } from '@muster/protocol';
+import { ApiError } from '@muster/client/api-error';
+import { UnreachableError } from '@muster/client/endpoint';
+import type { RestoreStatusBody } from '@muster/protocol/bodies';
 import { UsageError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { localApiSocket } from '@muster/cli-base/connection/endpoint-option';

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { escapeControls } from '@muster/core/text/printable';
-import type { BackupStorageBody } from '@muster/protocol';
+import type { BackupStorageBody } from '@muster/protocol/bodies';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { readResticEnv } from '@muster/setup/read-restic-env';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';

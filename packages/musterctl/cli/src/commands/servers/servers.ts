@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { EtcdMaintenanceBody } from '@muster/protocol';
+import type { EtcdMaintenanceBody } from '@muster/protocol/bodies';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { printList, withListOptions } from '../../lists/list.ts';

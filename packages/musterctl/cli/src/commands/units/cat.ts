@@ -1,4 +1,4 @@
-import { unitNameOf } from '@muster/project-files';
+import { unitNameOf } from '@muster/project-files/directory/file-names';
 import type { Command } from 'commander';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';

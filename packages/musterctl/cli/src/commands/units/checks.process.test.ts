@@ -1,4 +1,4 @@
-import { createApiClient } from '@muster/client';
+import { createApiClient } from '@muster/client/client';
 import type { HealthCheckState } from '@muster/core/model/check-state';
 import type { ChangeFailure } from '@muster/core/model/rolling-update';
 import { encodeRollingUpdate } from '../../../../../registry/src/records/rolling-update-codec.ts';

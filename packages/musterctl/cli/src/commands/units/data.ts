@@ -1,10 +1,11 @@
-import { unitNameOf } from '@muster/project-files';
+import { unitNameOf } from '@muster/project-files/directory/file-names';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { backupRepairRequest } from '@muster/core/data/backup-job';
 import { backupUnitsOf } from '@muster/core/data/backup-names';
 import { escapeControls } from '@muster/core/text/printable';
-import { chooseSnapshot, dataRestoreScript, isOwnSnapshot } from '@muster/data';
+import { chooseSnapshot, isOwnSnapshot } from '@muster/data/operations/snapshots';
+import { dataRestoreScript } from '@muster/data/scripts/restore-script';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';

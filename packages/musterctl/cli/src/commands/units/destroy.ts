@@ -1,6 +1,6 @@
-import { ApiError } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
 import { escapeControls } from '@muster/core/text/printable';
-import { isUnitGlob } from '@muster/project-files';
+import { isUnitGlob } from '@muster/project-files/directory/file-names';
 import type { Command } from 'commander';
 import { alreadyReportedError, UsageError } from '@muster/cli-base/args/errors';
 import { parseProjectName } from '@muster/cli-base/args/option-values';

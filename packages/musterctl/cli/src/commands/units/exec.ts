@@ -1,6 +1,6 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { unitNameOf } from '@muster/project-files';
+import { unitNameOf } from '@muster/project-files/directory/file-names';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { machineArgHelp } from '@muster/cli-base/connection/find-machine';
 import { runInUnit } from './run.ts';

@@ -1,9 +1,9 @@
-import { isUnitGlob, unitNameOf } from '@muster/project-files';
+import { isUnitGlob, unitNameOf } from '@muster/project-files/directory/file-names';
 import type { Command } from 'commander';
-import { ApiError } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import type { ApiClient } from '@muster/client/client';
 import { parseUnitName } from '@muster/core/unit-file/unit-name';
-import type { PlacementExplainBody } from '@muster/protocol';
+import type { PlacementExplainBody } from '@muster/protocol/bodies';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { expandBraces } from '@muster/cli-base/args/expand-braces';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { TimersBody } from '@muster/protocol';
+import type { TimersBody } from '@muster/protocol/bodies';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { printList, withListOptions } from '../../lists/list.ts';

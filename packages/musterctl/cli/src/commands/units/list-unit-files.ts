@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { desiredStates } from '@muster/core/model/unit';
 import { expandSpecifiers, parseUnitName } from '@muster/core/unit-file/unit-name';
-import type { UnitBody } from '@muster/protocol';
+import type { UnitBody } from '@muster/protocol/bodies';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import {

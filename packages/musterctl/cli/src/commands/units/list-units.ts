@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import type { ApiClient } from '@muster/client';
-import type { UnitStatesBody } from '@muster/protocol';
+import type { ApiClient } from '@muster/client/client';
+import type { UnitStatesBody } from '@muster/protocol/bodies';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { misspeltStateWarnings, withUnitFilters } from '../../lists/list-filters.ts';

@@ -1,7 +1,7 @@
-import { unitNameOf } from '@muster/project-files';
+import { unitNameOf } from '@muster/project-files/directory/file-names';
 import type { Command } from 'commander';
-import { ApiError } from '@muster/client';
-import type { ApiClient } from '@muster/client';
+import { ApiError } from '@muster/client/api-error';
+import type { ApiClient } from '@muster/client/client';
 import { describeDownload } from '@muster/core/model/unit-state';
 import { escapeControls } from '@muster/core/text/printable';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';

@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { unitNameOf } from '@muster/project-files';
+import { unitNameOf } from '@muster/project-files/directory/file-names';
 import type { Command } from 'commander';
 import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import { UsageError } from '@muster/cli-base/args/errors';

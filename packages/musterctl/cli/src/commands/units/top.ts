@@ -1,15 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isUnitGlob, unitNameOf } from '@muster/project-files';
+import { isUnitGlob, unitNameOf } from '@muster/project-files/directory/file-names';
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import type { ApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client/client';
 import { usageBetweenSamples, usageSampleCacheMs } from '@muster/core/model/usage';
 import type { CopyUsage } from '@muster/core/model/usage';
 import { quadletUnitName } from '@muster/core/quadlet/file-names';
 import { groupBy } from '@muster/core/runtime/group-by';
 import { escapeControls } from '@muster/core/text/printable';
 import { formatBytes, pluralize } from '@muster/core/text/quantities';
-import type { UsageBody, UsageQuery } from '@muster/protocol';
+import type { UsageBody, UsageQuery } from '@muster/protocol/bodies';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { isUnavailableError } from '@muster/cli-base/connection/api-errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';

@@ -1,4 +1,4 @@
-import { unitNameOf } from '@muster/project-files';
+import { unitNameOf } from '@muster/project-files/directory/file-names';
 import { expandBraces } from '@muster/cli-base/args/expand-braces';
 import { formatTable } from '@muster/cli-base/output/table';
 import { filterByUnit, selectUnits } from '../../units/select-units.ts';

@@ -1,18 +1,16 @@
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import {
-  diskFileReader,
-  findComposeLayers,
-  formatProblem,
-  hasUnitType,
-  ignoredSubdirectoryWarnings,
-  directoryWarnings,
-  withImpliedUnits,
-  locationOfMergedLine,
-  selectDeployment,
-  unitNameOf,
-} from '@muster/project-files';
-import type { DirectoryProblem, DirectoryUnit, EnvironmentOptions } from '@muster/project-files';
+import { findComposeLayers } from '@muster/project-files/compose/find-layers';
+import { diskFileReader } from '@muster/project-files/directory/disk-tree';
+import { hasUnitType, unitNameOf } from '@muster/project-files/directory/file-names';
+import { directoryWarnings, withImpliedUnits } from '@muster/project-files/directory/implied-units';
+import { locationOfMergedLine } from '@muster/project-files/directory/merge-options';
+import { formatProblem } from '@muster/project-files/directory/problems';
+import type { DirectoryProblem } from '@muster/project-files/directory/problems';
+import type { DirectoryUnit } from '@muster/project-files/directory/read-directory';
+import { ignoredSubdirectoryWarnings } from '@muster/project-files/directory/subdirectory-hint';
+import type { EnvironmentOptions } from '@muster/project-files/environments/environment';
+import { selectDeployment } from '@muster/project-files/environments/select-environment';
 import type { Command } from 'commander';
 import { splitDataWarnings } from '@muster/core/data/split-data';
 import type { CompanionUnit } from '@muster/core/options/companions';
@@ -22,7 +20,7 @@ import { groupBy } from '@muster/core/runtime/group-by';
 import { pluralize } from '@muster/core/text/quantities';
 import { tryParseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
-import { analyzeUnits } from '@muster/systemd/analyze';
+import { analyzeUnits } from '@muster/systemd/analyze/analyze-units';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import { parseProjectName } from '@muster/cli-base/args/option-values';
 import type { WantedImage } from '@muster/artifacts/compose/dockerfile-lines';
@@ -157,7 +155,7 @@ async function findComposeSources(
   const tree = diskFileReader(args);
   const layers = findComposeLayers(args, tree);
   if (layers === null) return null;
-  const { readComposeDirectory } = await import('@muster/project-files/read-compose');
+  const { readComposeDirectory } = await import('@muster/project-files/compose/read-compose');
   const { composeSourceLocator } = await import('@muster/artifacts/compose/prepare-deployment');
   const read = readComposeDirectory(layers, { ...options, tree, environment, buildMode: 'check' });
   // Incomplete units would add misleading findings.

@@ -32,37 +32,6 @@ import type * as updates from './schemas/update-schemas.ts';
 import type * as use from './schemas/use-schemas.ts';
 import type * as wait from './schemas/wait-line.ts';
 
-export type {
-  ApiEndpoint,
-  JsonEndpoint,
-  PathParameterOf,
-  RequestOf,
-  ResponseOf,
-} from './endpoint-types.ts';
-export { eventFields, eventTypes } from './schemas/event.ts';
-export type {
-  EventBody,
-  EventContent,
-  EventsEnd,
-  EventsError,
-  EventType,
-  MachineEventFields,
-  MaintenanceEventType,
-} from './schemas/event.ts';
-export { journalPositionAfter, splitLines } from './journal.ts';
-export type {
-  JournalEntry,
-  JournalLine,
-  JournalPosition,
-  MergedJournalRequest,
-  LocalJournalLine,
-} from './journal.ts';
-export { formatSse, parseSse, sseKeepAlive, sseRetry } from './sse.ts';
-export type { ServerSentEvent } from './sse.ts';
-export { journalPriorityPattern } from './schemas/journal-priority.ts';
-export { pickDefined, recordTransition, shortHash, shortMachineId } from './schemas/transition.ts';
-export { ListCache, longPollTimeoutMs, listRowKeyFunctions } from './list-changes.ts';
-
 /*
  * The types of all bodies. They are made from the schemas, which describe each field. This file
  * loads no schemas itself, because clients need only the types.

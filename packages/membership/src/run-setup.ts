@@ -6,8 +6,6 @@ import { init } from './setup/init.ts';
 import { leave } from './setup/leave.ts';
 import { serveSetupRequest } from './setup/serve-setup.ts';
 
-export { fallbackAddress, watchForAddressLoss } from './address/watch-address.ts';
-
 /** Runs `musterd setup`: carries out the request of the parent musterctl, and exits. */
 export function runSetupProcess(): Promise<never> {
   return serveSetupRequest(async (setup, request) => {
