@@ -37,7 +37,7 @@ export async function buildSplit({ outfile, banner, entryPoints, plugins, ...opt
     supported: {},
     legalComments: 'inline',
     write: false,
-    plugins: [...plugins, lateBuiltins, onlyUsedOfIndex],
+    plugins: [...plugins, lateBuiltins],
   });
   const texts = new Map(outputFiles.map((file) => [`./${path.basename(file.path)}`, file.text]));
   const names = ['./main.js', ...texts.keys()].filter((name) => name.endsWith('.js'));
@@ -94,7 +94,7 @@ function compareImports(chunk, replaced, imports) {
 /** Chunks copy their imports, so they would not see a later assignment. */
 async function refuseChangingExports(inputs) {
   for (const [file, { imports }] of Object.entries(inputs)) {
-    const isOwn = file.endsWith('.ts') && !file.startsWith('index:');
+    const isOwn = file.endsWith('.ts');
     if (isOwn && /^export (?:let|var) /m.test(await readFile(file, 'utf8')))
       throw new Error(`${file} exports a variable; export a constant or a function`);
     // esbuild assigns the exports of such a module only when it is required.
@@ -168,41 +168,5 @@ const lateBuiltins = {
         get: (_, key) => key === '__esModule' ? false : process.getBuiltinModule('${name}')[key],
       }));`,
     }));
-  },
-};
-
-/**
- * esbuild puts all files behind an index into one chunk. So each importer gets an index of its own,
- * with only the exports that it names.
- */
-const onlyUsedOfIndex = {
-  name: 'only-used-of-index',
-  setup(bundle) {
-    const packages = path.resolve(import.meta.dirname, '../../packages');
-    const filter =
-      /^@muster\/(core|core\/files|core\/recovery|project-files|protocol|trust|client)$/;
-    const indexOf = (name) => {
-      const last = path.basename(name);
-      if (name.startsWith('@muster/core/')) return path.join(packages, `core/src/${last}-index.ts`);
-      return path.join(packages, last === 'project-files' ? 'musterctl' : '', last, 'src/index.ts');
-    };
-    bundle.onResolve({ filter }, ({ path: name, importer }) => ({
-      path: `${name} for ${path.relative(packages, importer)}`,
-      namespace: 'index',
-      pluginData: { importer, index: indexOf(name) },
-    }));
-    bundle.onLoad(
-      { filter: /^/, namespace: 'index' },
-      async ({ pluginData: { importer, index } }) => {
-        const text = await readFile(importer, 'utf8');
-        const words = new Set(String(text.match(/\{[^{}]*\} from '@muster/g)).match(/\w+/g));
-        const exports = (await readFile(index, 'utf8')).matchAll(/^export \{([^}]*)\} from .*/gm);
-        const used = [...exports].filter(([, names]) =>
-          names.match(/\w+/g).some((n) => words.has(n)),
-        );
-        const contents = used.map(([statement]) => statement).join('\n');
-        return { contents, loader: 'ts', resolveDir: path.dirname(index) };
-      },
-    );
   },
 };

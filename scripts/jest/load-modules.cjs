@@ -22,16 +22,8 @@ function directoryOf(packageName) {
 /** Returns the TypeScript file that an import names, or null if it names a library. */
 function sourceFileOf(specifier, importer) {
   if (specifier.endsWith('.ts')) return path.resolve(path.dirname(importer), specifier);
-  const [, name, subpath = ''] = /^@muster\/([^/]+)(\/.+)?$/.exec(specifier) ?? [];
-  if (name === undefined) return null;
-
-  const directory = directoryOf(name);
-  const { exports } = require(path.join(directory, 'package.json'));
-  const prefix = Object.keys(exports).find((key) => key.endsWith('/*'));
-  const source =
-    exports[`.${subpath}`] ?? exports[prefix]?.replace('*', `.${subpath}`.slice(prefix.length - 1));
-  if (source === undefined) throw new Error(`${importer}: there is no module ${specifier}`);
-  return path.join(directory, source);
+  const [, name, subpath] = /^@muster\/([^/]+)\/(.+)$/.exec(specifier) ?? [];
+  return name === undefined ? null : path.join(directoryOf(name), 'src', `${subpath}.ts`);
 }
 
 /** Returns the path of the file's JavaScript. It has the source map, which stack traces use. */

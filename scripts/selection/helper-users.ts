@@ -1,8 +1,6 @@
 import { basename, dirname, join } from 'node:path';
 import type { Checkout } from './checkout.ts';
 
-type Exports = Record<string, string>;
-
 /** True for the tests, and for the files that exist only for them. */
 export function isTestCode(file: string): boolean {
   return (
@@ -14,17 +12,14 @@ export function isTestCode(file: string): boolean {
 
 /** Returns a function that finds the source file behind an import of one of muster's files. */
 function createResolver({ files, read }: Checkout) {
-  const packages = new Map<string, { folder: string; exports: Exports }>();
-  for (const file of files.filter((each) => /^packages\/.*\/package\.json$/.test(each))) {
-    const { name, exports = {} } = JSON.parse(read(file)) as { name: string; exports?: Exports };
-    packages.set(name, { folder: dirname(file), exports });
-  }
+  const folders = new Map<string, string>();
+  for (const file of files.filter((each) => /^packages\/.*\/package\.json$/.test(each)))
+    folders.set((JSON.parse(read(file)) as { name: string }).name, dirname(file));
   return (importer: string, specifier: string): string | undefined => {
     if (specifier.startsWith('.')) return join(dirname(importer), specifier);
     const [scope, name, ...rest] = specifier.split('/');
-    const found = packages.get(`${scope}/${name}`);
-    const source = found?.exports[['.', ...rest].join('/')] ?? found?.exports['./*'];
-    return found && source && join(found.folder, source.replace('*', rest.join('/')));
+    const folder = folders.get(`${scope}/${name}`);
+    return folder && join(folder, 'src', `${rest.join('/')}.ts`);
   };
 }
 

@@ -1,8 +1,9 @@
 /**
  * What the code of a package may import. Its tests and `testing` folders may import anything.
  *
- * Each list is a text of names with spaces between them. A name stands for exactly that module, so
- * `systemd/analyze` does not allow `systemd`. A `*` at its end stands for any rest.
+ * Each list is a text of names with spaces between them. The name of a package or folder of muster
+ * stands for all files below it, except for those in `restrictedFolders`. The name of a library
+ * stands for exactly that module, and a `*` at its end for any rest.
  */
 export interface AllowedImports {
   /** The packages of muster, without `@muster/`. */
@@ -12,7 +13,13 @@ export interface AllowedImports {
   readonly forbiddenBuiltins?: string;
 }
 
-const core = 'core core/files core/routes core/recovery core/confinement';
+/** A package may import from these, and from any folder `testing`, only if its list names them. */
+export const restrictedFolders =
+  'core/confinement core/recovery data/machine files/sources project-files/compose/read-compose protocol/schemas';
+
+const core = 'core core/recovery core/confinement';
+/** These three files among the schemas do not load TypeBox. */
+const protocol = 'protocol protocol/schemas/event protocol/schemas/journal-priority protocol/schemas/transition';
 const io = 'fs* net http* child_process';
 
 export const allowedImports: Readonly<Record<string, AllowedImports>> = {
@@ -28,25 +35,25 @@ export const allowedImports: Readonly<Record<string, AllowedImports>> = {
 
   // musterctl loads these too, so they import neither the server nor `protocol/schemas/*`.
   protocol: { packages: core, libraries: '@sinclair/typebox' },
-  trust: { packages: `${core} protocol`, libraries: '@peculiar/x509 reflect-metadata' },
-  client: { packages: `${core} protocol trust` },
+  trust: { packages: `${core} ${protocol}`, libraries: '@peculiar/x509 reflect-metadata' },
+  client: { packages: `${core} ${protocol} trust` },
   files: { packages: core, libraries: 'ignore tar/*' },
-  builds: { packages: `${core} client protocol` },
+  builds: { packages: `${core} client ${protocol}` },
   'cluster-backup': { packages: `${core} files`, libraries: 'age-encryption tar/core/raw' },
-  data: { packages: `${core} agent client protocol systemd` },
+  data: { packages: `${core} agent client ${protocol} systemd` },
 
   // The rest of musterd. Only daemon imports api: the other packages call control directly.
   control: {
-    packages: `${core} builds/* client data files files/* protocol protocol/schemas/* trust`,
+    packages: `${core} builds client data files files/sources protocol protocol/schemas trust`,
     libraries: '@sinclair/typebox @sinclair/typebox/*',
   },
   api: {
-    packages: `${core} client control/* protocol protocol/schemas/* trust`,
+    packages: `${core} client control protocol protocol/schemas trust`,
     libraries: '@sinclair/typebox @sinclair/typebox/*',
   },
-  host: { packages: `${core} control/* registry systemd`, libraries: 'yaml' },
+  host: { packages: `${core} control registry systemd`, libraries: 'yaml' },
   telemetry: {
-    packages: `${core} agent control/* host registry scheduler systemd`,
+    packages: `${core} agent control host registry scheduler systemd`,
     libraries: 'pino prom-client',
   },
   network: { packages: `${core} client host registry systemd telemetry trust` },
@@ -56,69 +63,69 @@ export const allowedImports: Readonly<Record<string, AllowedImports>> = {
   updates: { packages: `${core} agent host registry systemd` },
   ingress: { packages: `${core} agent client host registry systemd trust` },
   servers: {
-    packages: `${core} client cluster-backup control/* data host protocol registry systemd telemetry
+    packages: `${core} client cluster-backup control data host ${protocol} registry systemd telemetry
       trust`,
   },
-  alerts: { packages: `${core} client control/* host servers telemetry` },
+  alerts: { packages: `${core} client control host servers telemetry` },
   membership: {
-    packages: `${core} agent client cluster-backup files host ingress network protocol provision
+    packages: `${core} agent client cluster-backup files host ingress network ${protocol} provision
       registry servers systemd telemetry trust`,
   },
   daemon: {
-    packages: `${core} agent alerts api client control/* data/machine host ingress membership
+    packages: `${core} agent alerts api client control data/machine host ingress membership
       network provision registry scheduler servers systemd telemetry updates`,
   },
 
   // The rest of musterctl, which reaches a cluster only over HTTP. project-files uses neither the
   // terminal nor the network.
   'project-files': {
-    packages: 'core core/files core/routes',
+    packages: 'core',
     libraries: 'yaml',
     forbiddenBuiltins: 'net http* tty readline*',
   },
   'cli-base': {
-    packages: `${core} client project-files protocol trust`,
+    packages: `${core} client project-files ${protocol} trust`,
     libraries: 'commander yaml',
   },
   artifacts: {
-    packages: `${core} builds/* cli-base/* client files files/* project-files protocol`,
+    packages: `${core} builds cli-base client files files/sources project-files ${protocol}`,
     libraries: 'commander diff',
   },
   'new-project': {
-    packages: `${core} artifacts/* cli-base/* files/* project-files`,
+    packages: `${core} artifacts cli-base files/sources project-files`,
     libraries: 'diff',
   },
   deploy: {
-    packages: `${core} artifacts/* builds/* cli-base/* client files/* new-project/* project-files
-      project-files/read-compose protocol`,
+    packages: `${core} artifacts builds cli-base client files/sources new-project project-files
+      project-files/compose/read-compose ${protocol}`,
     libraries: 'commander ignore',
   },
   setup: {
-    packages: `${core} cli-base/* client data project-files protocol trust`,
+    packages: `${core} cli-base client data project-files ${protocol} trust`,
     libraries: 'commander tar/*',
   },
   cli: {
-    packages: `${core} artifacts/* cli-base/* client cluster-backup data deploy/* new-project/*
-      project-files project-files/read-compose protocol setup/* systemd/analyze trust`,
+    packages: `${core} artifacts cli-base client cluster-backup data deploy new-project
+      project-files project-files/compose/read-compose ${protocol} setup systemd/analyze trust`,
     libraries: 'commander',
   },
   web: {
-    packages: 'core core/browser protocol',
+    packages: `core core/recovery ${protocol}`,
     libraries: 'preact preact/hooks',
     forbiddenBuiltins: '*',
   },
 
   // The packages in packages/dev.
-  lab: { packages: 'client protocol' },
+  lab: { packages: `client ${protocol}` },
   sim: {
-    packages: `${core} agent control/* core/testing data files ingress protocol provision registry
+    packages: `${core} agent control core/testing data files ingress ${protocol} provision registry
       scheduler systemd updates`,
   },
-  chaos: { packages: `${core} client lab/* protocol sim/*`, libraries: 'cockatiel etcd3' },
+  chaos: { packages: `${core} client lab ${protocol} sim`, libraries: 'cockatiel etcd3' },
   bench: {
-    packages: `${core} agent client control/* files host lab/* protocol provision registry
-      registry/testing scheduler servers sim/* systemd telemetry trust`,
+    packages: `${core} agent client control files host lab ${protocol} provision registry
+      registry/testing scheduler servers sim systemd telemetry trust`,
   },
-  demo: { packages: 'lab/*' },
-  e2e: { packages: `${core} control/* lab/* protocol scheduler sim/*` },
+  demo: { packages: 'lab' },
+  e2e: { packages: `${core} control lab ${protocol} scheduler sim` },
 };

@@ -62,13 +62,13 @@ describe('a change', () => {
   const lostDatabase = `${e2e}/data/lost-database.lab.test.ts`;
 
   test('of updates selects the release upgrade, and not the lost database', () => {
-    const tests = selectedBy('packages/updates/src/index.ts');
+    const tests = selectedBy('packages/updates/src/rollback.ts');
     expect(tests).toContain(releaseUpgrade);
     expect(tests).not.toContain(lostDatabase);
   });
 
   test('of data selects the lost database, and not the release upgrade', () => {
-    const tests = selectedBy('packages/data/src/index.ts');
+    const tests = selectedBy('packages/data/src/operations/move.ts');
     expect(tests).toContain(lostDatabase);
     expect(tests).not.toContain(releaseUpgrade);
   });
@@ -84,7 +84,7 @@ describe('a change', () => {
   });
 
   test.each([
-    ['packages/core/src/index.ts', ['records']],
+    ['packages/core/src/runtime/a.ts', ['records']],
     ['packages/core/src/data/a.ts', ['data']],
     ['packages/agent/src/prepare/tunnel.ts', ['firewall']],
     ['packages/network/src/nftables/a.ts', ['limits', 'firewall']],

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { allowedImports } from './allowed-imports.ts';
+import { allowedImports, restrictedFolders } from './allowed-imports.ts';
 import { allPackages, sources } from './sources.ts';
 import type { Source } from './sources.ts';
 
@@ -24,6 +24,15 @@ function importsIn(text: string): string[] {
   return [...found].map(([, module = '']) => module);
 }
 
+const isWithin = (path: string, folder: string): boolean => `${path}/`.startsWith(`${folder}/`);
+
+/** @param path - a module of muster, without `@muster/` */
+function isAllowedBy(allowed: string, path: string): boolean {
+  const testing = /^.*?\/testing(?=\/)/.exec(path) ?? [];
+  const restricted = [...namesIn(restrictedFolders), ...testing].filter((each) => isWithin(path, each));
+  return isWithin(path, allowed) && restricted.every((folder) => isWithin(allowed, folder));
+}
+
 type Importer = Pick<Source, 'packageName' | 'name' | 'text'>;
 
 function mayImport({ packageName, name }: Importer, module: string): boolean {
@@ -35,7 +44,11 @@ function mayImport({ packageName, name }: Importer, module: string): boolean {
     return !forbidden.some((pattern) => matches(module, `node:${pattern}`));
   }
 
-  return allowedModulesOf(packageName).some((pattern) => matches(module, pattern));
+  const { packages, libraries } = allowedImports[packageName] ?? {};
+  const own = /^@muster\/(.+)/.exec(module)?.[1];
+  return own === undefined
+    ? namesIn(libraries).some((pattern) => matches(module, pattern))
+    : namesIn(packages).some((allowed) => isAllowedBy(allowed, own));
 }
 
 function forbiddenImportsOf(source: Importer): string[] {
@@ -66,13 +79,15 @@ test.each(allPackages)(
 );
 
 test.each([
-  ['agent', "import { openRegistry } from '@muster/registry';"],
-  ['agent', "import type {\n  Registry,\n} from '@muster/registry';"],
+  ['agent', "import { openRegistry } from '@muster/registry/registry';"],
+  ['agent', "import type {\n  Registry,\n} from '@muster/registry/registry';"],
   ['agent', "export { openRegistry } from '../../registry/src/registry.ts';"],
   ['agent', "import { readFile } from 'node:fs/promises';"],
   ['agent', "import { readFile } from 'fs';"],
   ['client', "import { errorCodes } from '@muster/protocol/schemas/error-codes';"],
-  ['cli', "const { openSystemd } = await import('@muster/systemd');"],
+  ['cli', "const { openSystemd } = await import('@muster/systemd/manager/manager');"],
+  ['daemon', "import { until } from '@muster/registry/testing/fixture';"],
+  ['project-files', "import { confineUnit } from '@muster/core/confinement/confine-unit';"],
   ['daemon', "import 'etcd3';"],
   ['daemon', "import { Lab } from '@muster/lab/lab';"],
   ['web', "import { join } from 'node:path';"],
