@@ -19,7 +19,8 @@ export const restrictedFolders =
 
 const core = 'core core/recovery core/confinement';
 /** These three files among the schemas do not load TypeBox. */
-const protocol = 'protocol protocol/schemas/event protocol/schemas/journal-priority protocol/schemas/transition';
+const protocol =
+  'protocol protocol/schemas/event protocol/schemas/journal-priority protocol/schemas/transition';
 const io = 'fs* net http* child_process';
 
 export const allowedImports: Readonly<Record<string, AllowedImports>> = {

@@ -29,7 +29,9 @@ const isWithin = (path: string, folder: string): boolean => `${path}/`.startsWit
 /** @param path - a module of muster, without `@muster/` */
 function isAllowedBy(allowed: string, path: string): boolean {
   const testing = /^.*?\/testing(?=\/)/.exec(path) ?? [];
-  const restricted = [...namesIn(restrictedFolders), ...testing].filter((each) => isWithin(path, each));
+  const restricted = [...namesIn(restrictedFolders), ...testing].filter((each) =>
+    isWithin(path, each),
+  );
   return isWithin(path, allowed) && restricted.every((folder) => isWithin(allowed, folder));
 }
 

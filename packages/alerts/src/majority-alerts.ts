@@ -4,7 +4,12 @@ import type { AlertSettingsRegistry } from '@muster/core/interfaces/unit-registr
 import { machineDisplayNames } from '@muster/core/model/machine-names';
 import type { AlertEvent, OngoingAlert } from '@muster/core/model/notify';
 import type { Revision } from '@muster/core/model/unit';
-import { describeQuorum, forgottenServerProblem, noMajorityRemedy, quorumStatusOf } from '@muster/core/recovery/servers';
+import {
+  describeQuorum,
+  forgottenServerProblem,
+  noMajorityRemedy,
+  quorumStatusOf,
+} from '@muster/core/recovery/servers';
 import type { ServerSurvey } from '@muster/core/recovery/servers';
 import { warnOnce } from '@muster/core/runtime/log';
 import type { ClockAndLog } from '@muster/core/runtime/log';

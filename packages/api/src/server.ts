@@ -5,7 +5,11 @@ import { RequestError } from '@muster/control/common/errors';
 import { createPeers } from '@muster/control/common/peers';
 import type { Peers } from '@muster/control/common/peers';
 import type { ApiMetricsObserver } from '@muster/control/common/request-observer';
-import { forgottenServerProblem, lacksMajority, quorumStatusOf } from '@muster/core/recovery/servers';
+import {
+  forgottenServerProblem,
+  lacksMajority,
+  quorumStatusOf,
+} from '@muster/core/recovery/servers';
 import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import type { Log } from '@muster/core/runtime/log';
 import { linkSignals } from '@muster/core/runtime/signals';

@@ -5,14 +5,24 @@ import type { RemoteExecResult, RemoteRun } from '@muster/client/remote-run';
 import { xFilesSectionName } from '@muster/core/files/bundle-section';
 import type { ExecRequest } from '@muster/core/interfaces/exec';
 import type { ProjectLimits } from '@muster/core/model/limits';
-import { buildCacheDirectoryOf, builderName, builderUnitText, maxBuilderLoadMs } from '@muster/core/projects/builder-unit';
+import {
+  buildCacheDirectoryOf,
+  builderName,
+  builderUnitText,
+  maxBuilderLoadMs,
+} from '@muster/core/projects/builder-unit';
 import type { ImageBuilder } from '@muster/core/projects/builder-unit';
 import { CommandFailedError } from '@muster/core/runtime/command-errors';
 import { messageOf, MusterError } from '@muster/core/runtime/errors';
 import { escapeControls } from '@muster/core/text/printable';
 import { formatTimeSpan } from '@muster/core/text/time-span';
 import type { UnitOption } from '@muster/core/unit-file/parser';
-import type { BuilderRequest, BuildLimitsBody, MachineBody, WaitProgressLine } from '@muster/protocol/bodies';
+import type {
+  BuilderRequest,
+  BuildLimitsBody,
+  MachineBody,
+  WaitProgressLine,
+} from '@muster/protocol/bodies';
 import { BuildInterruptedError } from './build-interrupted.ts';
 import { BuilderChannel } from './builder-channel.ts';
 import builderScript from './builder.sh' with { type: 'text' };

@@ -1,4 +1,10 @@
-import type { ApiEndpoint, JsonEndpoint, PathParameterOf, RequestOf, ResponseOf } from '@muster/protocol/endpoint-types';
+import type {
+  ApiEndpoint,
+  JsonEndpoint,
+  PathParameterOf,
+  RequestOf,
+  ResponseOf,
+} from '@muster/protocol/endpoint-types';
 import { longPollTimeoutMs } from '@muster/protocol/list-changes';
 
 interface CommonOptions {

@@ -7,7 +7,11 @@ import { parseUnitFile } from '@muster/core/unit-file/parser';
 import type { ComponentContext } from '@muster/host/config/running-config';
 import { readMissingSandboxFeatures } from '@muster/host/machine/sandbox-features';
 import type { IsolationController } from '@muster/network/isolation/isolation-controller';
-import { findHostDirectoryConflict, findLeftoverDirectory, findUnitWithProjectPrefix } from '@muster/systemd/files/host-clashes';
+import {
+  findHostDirectoryConflict,
+  findLeftoverDirectory,
+  findUnitWithProjectPrefix,
+} from '@muster/systemd/files/host-clashes';
 import { createBundleMountHost } from '@muster/systemd/host/local-unit-host';
 import { openCredentialFiles } from './credentials/credential-files.ts';
 import { bundleRootHostsPath } from './names/write-names.ts';

@@ -1,4 +1,8 @@
-import type { AgentRegistry, AgentSnapshot, StateReport } from '@muster/core/interfaces/agent-registry';
+import type {
+  AgentRegistry,
+  AgentSnapshot,
+  StateReport,
+} from '@muster/core/interfaces/agent-registry';
 import type { Assignment } from '@muster/core/model/assignment';
 import { hasLease } from '@muster/core/model/lease-term';
 import type { LeaseTerm } from '@muster/core/model/lease-term';

@@ -1,4 +1,11 @@
-import type { AssignmentDiskStore, CachedAssignments, SavedMachineLease, LeaseDiskStore, EtcdIdentityRecord, EtcdIdentityStore } from '@muster/core/interfaces/local-state';
+import type {
+  AssignmentDiskStore,
+  CachedAssignments,
+  SavedMachineLease,
+  LeaseDiskStore,
+  EtcdIdentityRecord,
+  EtcdIdentityStore,
+} from '@muster/core/interfaces/local-state';
 import type { KeptUnitFile, KeptUnitFileStore } from '@muster/core/recovery/kept';
 import type { Clock } from '@muster/core/runtime/clock';
 import type { Log } from '@muster/core/runtime/log';

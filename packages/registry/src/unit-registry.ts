@@ -1,7 +1,14 @@
 import type { ClusterView, DisplayView } from '@muster/core/interfaces/cluster-view';
 import type { RemovalAuditEntry, RecordHistory } from '@muster/core/interfaces/history';
 import type { ProjectRegistry } from '@muster/core/interfaces/projects';
-import type { StickyPinWrite, MachineLossWrite, StoredUnitDetail, UnitRegistry, UnitWrite, UnitWriteResult } from '@muster/core/interfaces/unit-registry';
+import type {
+  StickyPinWrite,
+  MachineLossWrite,
+  StoredUnitDetail,
+  UnitRegistry,
+  UnitWrite,
+  UnitWriteResult,
+} from '@muster/core/interfaces/unit-registry';
 import type { Machine, OperatorMetadata } from '@muster/core/model/machine';
 import type { Maintenance } from '@muster/core/model/maintenance';
 import type { RequestedMove } from '@muster/core/model/move';

@@ -1,5 +1,9 @@
 import type { ServerHealth } from '@muster/core/recovery/server-health';
-import { quorumStatusOf, isMemberDownOrCutOff, tolerableVoterFailures } from '@muster/core/recovery/servers';
+import {
+  quorumStatusOf,
+  isMemberDownOrCutOff,
+  tolerableVoterFailures,
+} from '@muster/core/recovery/servers';
 import type { ServerSurvey, QuorumStatus } from '@muster/core/recovery/servers';
 import type { GaugeTable, MetricFactory } from './metric-factory.ts';
 

@@ -1,5 +1,9 @@
 import { usageHistoryShape } from '@muster/core/model/usage-history';
-import type { UsageHistory, UsageHistorySource, UsageSeries } from '@muster/core/model/usage-history';
+import type {
+  UsageHistory,
+  UsageHistorySource,
+  UsageSeries,
+} from '@muster/core/model/usage-history';
 import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { DiskUsage } from './machine-usage.ts';
 

@@ -1,7 +1,13 @@
 import type { Systemd } from '@muster/core/interfaces/systemd';
 import { isOnceJobDone } from '@muster/core/model/job-run';
 import { backoffMs } from '@muster/core/runtime/backoff';
-import { HostUnitError, ImagePullError, MusterError, StoreUnavailableError, SystemdUnavailableError } from '@muster/core/runtime/errors';
+import {
+  HostUnitError,
+  ImagePullError,
+  MusterError,
+  StoreUnavailableError,
+  SystemdUnavailableError,
+} from '@muster/core/runtime/errors';
 import { groupBy } from '@muster/core/runtime/group-by';
 import type { ClockAndLog, Log } from '@muster/core/runtime/log';
 import type { TasksByReadiness } from '../decide/hold-back.ts';

@@ -1,5 +1,9 @@
 import type { AgentSnapshot } from '@muster/core/interfaces/agent-registry';
-import type { CheckpointStore, InvocationNote, UnitCheckpoint } from '@muster/core/interfaces/local-state';
+import type {
+  CheckpointStore,
+  InvocationNote,
+  UnitCheckpoint,
+} from '@muster/core/interfaces/local-state';
 import type { Revision } from '@muster/core/model/unit';
 import { messageOf } from '@muster/core/runtime/errors';
 import type { Log } from '@muster/core/runtime/log';

@@ -1,5 +1,9 @@
 import type { InvocationNote } from '@muster/core/interfaces/local-state';
-import type { LoadedUnit, InvocationTimes, InvocationResult } from '@muster/core/interfaces/systemd';
+import type {
+  LoadedUnit,
+  InvocationTimes,
+  InvocationResult,
+} from '@muster/core/interfaces/systemd';
 import type { Crash } from '@muster/core/model/check-state';
 import { processActivityOf, isActive } from '@muster/core/status/activity';
 

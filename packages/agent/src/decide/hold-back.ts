@@ -1,5 +1,9 @@
 import { FilesNoSpaceError, FilesUnavailableError } from '@muster/core/files/errors';
-import { CredentialNotSetError, ImagePullError, StoreUnavailableError } from '@muster/core/runtime/errors';
+import {
+  CredentialNotSetError,
+  ImagePullError,
+  StoreUnavailableError,
+} from '@muster/core/runtime/errors';
 import { isRunningOrChanging } from './predicates.ts';
 import { readDependencies } from './unit-options.ts';
 import type { UnitInput, UnitTask } from './unit-task.ts';

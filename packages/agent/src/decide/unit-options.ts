@@ -1,6 +1,11 @@
 import { quadletUnitName } from '@muster/core/quadlet/file-names';
 import { joinedPodAndNetworkUnits } from '@muster/core/quadlet/stored-text';
-import { isSystemdTrue, lastOption, optionValues, parseUnitFile } from '@muster/core/unit-file/parser';
+import {
+  isSystemdTrue,
+  lastOption,
+  optionValues,
+  parseUnitFile,
+} from '@muster/core/unit-file/parser';
 import type { UnitFile } from '@muster/core/unit-file/parser';
 import { expandSpecifiers, parseUnitName } from '@muster/core/unit-file/unit-name';
 

@@ -1,6 +1,10 @@
 import type { AgentRegistry, AgentSnapshot } from '@muster/core/interfaces/agent-registry';
 import type { StoreConnectivity } from '@muster/core/interfaces/leadership';
-import type { AssignmentDiskStore, CachedAssignments, SavedMachineLease } from '@muster/core/interfaces/local-state';
+import type {
+  AssignmentDiskStore,
+  CachedAssignments,
+  SavedMachineLease,
+} from '@muster/core/interfaces/local-state';
 import type { Assignment } from '@muster/core/model/assignment';
 import type { Clock, Unsubscribe } from '@muster/core/runtime/clock';
 import { StoreUnavailableError } from '@muster/core/runtime/errors';

@@ -1,5 +1,10 @@
 import type { Manifest } from '@muster/core/files/manifest';
-import { indexEntriesByPath, entryKindInBundle, missingMountPoints, resolvePathInBundle } from '@muster/core/files/mount-points';
+import {
+  indexEntriesByPath,
+  entryKindInBundle,
+  missingMountPoints,
+  resolvePathInBundle,
+} from '@muster/core/files/mount-points';
 import type { BundleEntriesByPath } from '@muster/core/files/mount-points';
 import { optionLineAt, enclosingMount } from '@muster/core/files/mounts';
 import { hasSpecifier, pathBelow } from '@muster/core/files/paths';

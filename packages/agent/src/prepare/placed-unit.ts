@@ -1,5 +1,9 @@
 import { join } from 'node:path';
-import { sourcesWithDigests, sourcesForArchitecture, bundlesNamedIn } from '@muster/core/files/bundle-lines';
+import {
+  sourcesWithDigests,
+  sourcesForArchitecture,
+  bundlesNamedIn,
+} from '@muster/core/files/bundle-lines';
 import { addBundleMounts } from '@muster/core/files/bundle-mounts';
 import type { ImageInBundle } from '@muster/core/files/bundle-mounts';
 import { FilesUnavailableError } from '@muster/core/files/errors';

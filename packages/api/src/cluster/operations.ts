@@ -5,7 +5,12 @@ import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { renderCluster, renderRebalance } from '@muster/control/render/render';
 import { renderRollingUpdates } from '@muster/control/render/rolling-updates';
-import { forgottenServerProblem, quorumStatusOf, lacksMajority, describeQuorum } from '@muster/core/recovery/servers';
+import {
+  forgottenServerProblem,
+  quorumStatusOf,
+  lacksMajority,
+  describeQuorum,
+} from '@muster/core/recovery/servers';
 import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import { manualPage } from '@muster/core/runtime/manual';
 import { schedulerPolicyPatch } from '@muster/protocol/schemas/policy-schemas';

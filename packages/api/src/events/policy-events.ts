@@ -1,4 +1,8 @@
-import { clusterSettingEntries, formatSetting, policySettingNames } from '@muster/core/model/cluster-settings';
+import {
+  clusterSettingEntries,
+  formatSetting,
+  policySettingNames,
+} from '@muster/core/model/cluster-settings';
 import type { SettingValues } from '@muster/core/model/cluster-settings';
 import type { EventContent } from '@muster/protocol/schemas/event';
 import { pickDefined, recordTransition } from '@muster/protocol/schemas/transition';

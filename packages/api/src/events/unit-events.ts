@@ -3,11 +3,21 @@ import type { Assignment } from '@muster/core/model/assignment';
 import type { Unit } from '@muster/core/model/unit';
 import type { UnitState } from '@muster/core/model/unit-state';
 import { processActivityOf } from '@muster/core/status/activity';
-import { healthCheckNote, describeCrash, failureStatusText, describeFlapping } from '@muster/core/status/failure-phrases';
+import {
+  healthCheckNote,
+  describeCrash,
+  failureStatusText,
+  describeFlapping,
+} from '@muster/core/status/failure-phrases';
 import { escapeControls } from '@muster/core/text/printable';
 import { eventFields } from '@muster/protocol/schemas/event';
 import type { EventContent } from '@muster/protocol/schemas/event';
-import { pickDefined, recordTransition, shortHash, shortMachineId } from '@muster/protocol/schemas/transition';
+import {
+  pickDefined,
+  recordTransition,
+  shortHash,
+  shortMachineId,
+} from '@muster/protocol/schemas/transition';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** The other changes of an etcd transaction that are needed to explain a single change. */

@@ -2,7 +2,12 @@ import { packageRolloutStage } from '@muster/control/updates/render-packages';
 import type { PackageUpdates } from '@muster/core/model/package-updates';
 import { formatTimeSpan } from '@muster/core/text/time-span';
 import { describePackages, describeSoakFault } from '@muster/core/updates/package-rollout';
-import { describeUndo, isRolledBack, rollbackSetting, undoOf } from '@muster/core/updates/package-undo';
+import {
+  describeUndo,
+  isRolledBack,
+  rollbackSetting,
+  undoOf,
+} from '@muster/core/updates/package-undo';
 import type { EventContent } from '@muster/protocol/schemas/event';
 import { recordTransition, shortMachineId } from '@muster/protocol/schemas/transition';
 import type { RecordChangeOf } from './event-parts.ts';

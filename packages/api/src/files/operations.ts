@@ -1,4 +1,8 @@
-import { maxGzippedManifestBytes, gzipManifest, gunzipManifest } from '@muster/client/bundle-bodies';
+import {
+  maxGzippedManifestBytes,
+  gzipManifest,
+  gunzipManifest,
+} from '@muster/client/bundle-bodies';
 import { budgetBytesPerBundleEntry } from '@muster/control/access/hourly-budgets';
 import { perServer } from '@muster/control/common/context';
 import type { ControlContext } from '@muster/control/common/context';

@@ -1,4 +1,9 @@
-import { MusterError, StoreFullError, StoreUnavailableError, StoreUntrustedError } from '@muster/core/runtime/errors';
+import {
+  MusterError,
+  StoreFullError,
+  StoreUnavailableError,
+  StoreUntrustedError,
+} from '@muster/core/runtime/errors';
 import { FleetError, httpStatusOfError } from '../http/errors.ts';
 
 /** Renders an error in the format of fleet's API. */

@@ -13,7 +13,12 @@ import type { Stats } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import type { Server, Socket } from 'node:net';
 import path from 'node:path';
-import { InvalidInputError, messageOf, succeeds, fallbackOnErrorCodes } from '@muster/core/runtime/errors';
+import {
+  InvalidInputError,
+  messageOf,
+  succeeds,
+  fallbackOnErrorCodes,
+} from '@muster/core/runtime/errors';
 import { formatListenAddress } from './listen-address.ts';
 import type { ListenAddress } from './listen-address.ts';
 

@@ -8,10 +8,24 @@ import type { KeptUnitRelocation } from '@muster/core/acceptance/preview';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { isRestorePending } from '@muster/core/recovery/restore';
 import { isKeptCopyReleased, keptCopiesOf } from '@muster/core/status/kept-copies';
-import { jobsWithForgottenRun, keptCredentials, newerPinNotes, noteAgainstPin } from '@muster/core/status/noted-records';
-import { unrestoredMachineAddresses, twoClustersRemedy } from '@muster/core/status/restore-problems';
+import {
+  jobsWithForgottenRun,
+  keptCredentials,
+  newerPinNotes,
+  noteAgainstPin,
+} from '@muster/core/status/noted-records';
+import {
+  unrestoredMachineAddresses,
+  twoClustersRemedy,
+} from '@muster/core/status/restore-problems';
 import { shortList } from '@muster/core/text/first-few';
-import type { AcceptRestoreRequest, KeptCopiesReleasedBody, KeptUnitFilesBody, RestoreAcceptedBody, RestoreStatusBody } from '@muster/protocol/bodies';
+import type {
+  AcceptRestoreRequest,
+  KeptCopiesReleasedBody,
+  KeptUnitFilesBody,
+  RestoreAcceptedBody,
+  RestoreStatusBody,
+} from '@muster/protocol/bodies';
 import { pickDefined } from '@muster/protocol/schemas/transition';
 import * as schemas from '@muster/protocol/schemas/restore-schemas';
 import { addAuditFields, addAuditUnits } from '../http/audit.ts';

@@ -10,7 +10,13 @@ import { writeAndLintUnits } from '@muster/control/units/lint-units';
 import { waitForUnits } from '@muster/control/units/wait';
 import { writeUnits } from '@muster/control/units/write-units';
 import { NotFoundError } from '@muster/core/runtime/errors';
-import type { UnitStatesBody, UnitWriteRequest, UnitWriteResultBody, UnitsBody, WaitProgressLine } from '@muster/protocol/bodies';
+import type {
+  UnitStatesBody,
+  UnitWriteRequest,
+  UnitWriteResultBody,
+  UnitsBody,
+  WaitProgressLine,
+} from '@muster/protocol/bodies';
 import { listRowKeyFunctions } from '@muster/protocol/list-changes';
 import { incrementalListQuery } from '@muster/protocol/schemas/queries';
 import { addAuditUnits } from '../http/audit.ts';

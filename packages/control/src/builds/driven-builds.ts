@@ -1,5 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { BuildCaller, BuildLine, LocalBuildRequest, LocalCancelRequest } from '@muster/protocol/bodies';
+import type {
+  BuildCaller,
+  BuildLine,
+  LocalBuildRequest,
+  LocalCancelRequest,
+} from '@muster/protocol/bodies';
 import { perServer } from '../common/context.ts';
 import type { ControlContext } from '../common/context.ts';
 import { DrivenBuild } from './driven-build.ts';

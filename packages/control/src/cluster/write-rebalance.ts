@@ -1,5 +1,9 @@
 import type { Rebalance } from '@muster/core/model/move';
-import type { RebalanceBegunBody, RebalanceRequest, RebalanceStoppedBody } from '@muster/protocol/bodies';
+import type {
+  RebalanceBegunBody,
+  RebalanceRequest,
+  RebalanceStoppedBody,
+} from '@muster/protocol/bodies';
 import type { PlanningWriteContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';
 import { retryWithSnapshot } from '../common/retry.ts';

@@ -14,13 +14,22 @@ import type { Origin } from '@muster/core/model/unit';
 import type { UsageSample } from '@muster/core/model/usage';
 import type { UsageHistorySource } from '@muster/core/model/usage-history';
 import type { KeptUnitFileStore } from '@muster/core/recovery/kept';
-import type { LocalEtcdReport, RestoreNoticeOutcome, SignedRestoreNotice } from '@muster/core/recovery/notice';
+import type {
+  LocalEtcdReport,
+  RestoreNoticeOutcome,
+  SignedRestoreNotice,
+} from '@muster/core/recovery/notice';
 import type { ServerSurvey } from '@muster/core/recovery/servers';
 import type { Clock } from '@muster/core/runtime/clock';
 import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { Log } from '@muster/core/runtime/log';
 import type { EtcdMaintenanceDecision } from '@muster/core/status/maintenance-turn';
-import type { AlertTestResultBody, DiskFreedBody, DiskUsageBody, MachineDetailsBody } from '@muster/protocol/bodies';
+import type {
+  AlertTestResultBody,
+  DiskFreedBody,
+  DiskUsageBody,
+  MachineDetailsBody,
+} from '@muster/protocol/bodies';
 import type { ClusterAuthServices } from './cluster-access.ts';
 import type { PeerContext } from './peers.ts';
 

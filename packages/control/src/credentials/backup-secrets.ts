@@ -2,7 +2,11 @@ import { owningProjectOf } from '@muster/core/confinement/ownership';
 import { allProjectLimits } from '@muster/core/confinement/project-limits';
 import { backupSecretIn, backupSecretOf, unitsWithBackup } from '@muster/core/data/backup-job';
 import { backupUnitsOf } from '@muster/core/data/backup-names';
-import { backupSecretAuthor, isGeneratedBackupSecret, projectBackupVariables } from '@muster/core/data/backup-secret';
+import {
+  backupSecretAuthor,
+  isGeneratedBackupSecret,
+  projectBackupVariables,
+} from '@muster/core/data/backup-secret';
 import { currentFileOf } from '@muster/core/data/directories';
 import { formatResticEnv } from '@muster/core/data/restic-env';
 import type { ResticVariables } from '@muster/core/data/restic-env';

@@ -1,6 +1,20 @@
 import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
-import { maxProjectVariables, mergeVariables, pointsToLocalMachine, templateVariables, variableNamesIn, variableNeedsQuotes, variablesFingerprint, variablesSecretOf } from '@muster/core/projects/project-variables';
-import { ConflictError, fallbackOnError, InvalidInputError, NotFoundError } from '@muster/core/runtime/errors';
+import {
+  maxProjectVariables,
+  mergeVariables,
+  pointsToLocalMachine,
+  templateVariables,
+  variableNamesIn,
+  variableNeedsQuotes,
+  variablesFingerprint,
+  variablesSecretOf,
+} from '@muster/core/projects/project-variables';
+import {
+  ConflictError,
+  fallbackOnError,
+  InvalidInputError,
+  NotFoundError,
+} from '@muster/core/runtime/errors';
 import type { VariablesBody, VariablesPatch, VariablesWrittenBody } from '@muster/protocol/bodies';
 import type { ProjectByteBudget, WriteContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';

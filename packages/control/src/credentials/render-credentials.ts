@@ -9,7 +9,12 @@ import type { UnitState } from '@muster/core/model/unit-state';
 import { findProxyUnit } from '@muster/core/routes/proxy-unit';
 import { processActivityOf, isActive, isDown } from '@muster/core/status/activity';
 import { conditionOf, isServing, outcomeOf } from '@muster/core/status/condition';
-import { healthCheckNote, describeFailedOutcome, unitFailureReason, failureStatusText } from '@muster/core/status/failure-phrases';
+import {
+  healthCheckNote,
+  describeFailedOutcome,
+  unitFailureReason,
+  failureStatusText,
+} from '@muster/core/status/failure-phrases';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import type { UnitFacts } from '@muster/core/unit-facts/unit-facts';
 import type { CredentialListBody, CredentialRestartsBody } from '@muster/protocol/bodies';

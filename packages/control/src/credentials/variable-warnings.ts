@@ -2,7 +2,11 @@ import { hasProjectPrefix } from '@muster/core/confinement/ownership';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
 import { currentProjectRevision } from '@muster/core/projects/pending-writes';
-import { podmanFlagsVariable, variableNamesIn, variablesSecretOf } from '@muster/core/projects/project-variables';
+import {
+  podmanFlagsVariable,
+  variableNamesIn,
+  variablesSecretOf,
+} from '@muster/core/projects/project-variables';
 import { splitArguments } from '@muster/core/quadlet/images';
 import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 import { environmentFileCredentials } from '@muster/core/unit-file/named-credentials';

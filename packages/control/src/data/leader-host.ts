@@ -1,13 +1,32 @@
 import { backupSecretIn } from '@muster/core/data/backup-job';
-import { canCancelDataOperation, dataOperationHelperPrefix } from '@muster/core/model/data-operation';
+import {
+  canCancelDataOperation,
+  dataOperationHelperPrefix,
+} from '@muster/core/model/data-operation';
 import type { DataOperation, DataOperationState } from '@muster/core/model/data-operation';
 import type { Clock } from '@muster/core/runtime/clock';
-import { ConflictError, messageOf, StoreUnavailableError, StoreUntrustedError, tryOrNull } from '@muster/core/runtime/errors';
+import {
+  ConflictError,
+  messageOf,
+  StoreUnavailableError,
+  StoreUntrustedError,
+  tryOrNull,
+} from '@muster/core/runtime/errors';
 import { linkSignals, untilAborted } from '@muster/core/runtime/signals';
 import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import { helperFile } from '@muster/data/operations/helper-units';
-import { ContactLostError, LockRefusedError, MachineAbsentError, StepKilledError } from '@muster/data/operations/host';
-import type { DataCluster, DataOperationHost, DataScript, DataSteps } from '@muster/data/operations/host';
+import {
+  ContactLostError,
+  LockRefusedError,
+  MachineAbsentError,
+  StepKilledError,
+} from '@muster/data/operations/host';
+import type {
+  DataCluster,
+  DataOperationHost,
+  DataScript,
+  DataSteps,
+} from '@muster/data/operations/host';
 import type { ExecTargetBody } from '@muster/protocol/bodies';
 import { awaitStart } from './await-start.ts';
 import { awaitCondition, destroyHelper, leaderCluster, originOf } from './leader-cluster.ts';

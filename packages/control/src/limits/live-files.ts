@@ -1,7 +1,11 @@
 import { readConfinedMark } from '@muster/core/confinement/mark';
 import { hasProjectPrefix, projectServiceName } from '@muster/core/confinement/ownership';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
-import { dueUnitWrites, isRolledOut, currentProjectRevision } from '@muster/core/projects/pending-writes';
+import {
+  dueUnitWrites,
+  isRolledOut,
+  currentProjectRevision,
+} from '@muster/core/projects/pending-writes';
 import { templateOf } from '@muster/core/unit-file/unit-name';
 
 /** A unit with one of its files. */

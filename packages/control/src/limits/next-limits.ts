@@ -1,5 +1,15 @@
-import { isConfinableProjectName, isProjectUnitName, projectNamePrefix } from '@muster/core/confinement/ownership';
-import { defaultDenyAddresses, formatPortSpan, isValidDenyAddress, mergePortSpans, unprivilegedPorts } from '@muster/core/confinement/sandbox';
+import {
+  isConfinableProjectName,
+  isProjectUnitName,
+  projectNamePrefix,
+} from '@muster/core/confinement/ownership';
+import {
+  defaultDenyAddresses,
+  formatPortSpan,
+  isValidDenyAddress,
+  mergePortSpans,
+  unprivilegedPorts,
+} from '@muster/core/confinement/sandbox';
 import type { PortSpan, ProjectLimits } from '@muster/core/model/limits';
 import { autoPortRange, routeHostProblem } from '@muster/core/model/route';
 import { readMetadataConditions } from '@muster/core/options/metadata';

@@ -1,5 +1,10 @@
 import { confineUnit } from '@muster/core/confinement/confine-unit';
-import { formatPortSpan, mergePortSpans, spansCoverPorts, unitOwnedDirectories } from '@muster/core/confinement/sandbox';
+import {
+  formatPortSpan,
+  mergePortSpans,
+  spansCoverPorts,
+  unitOwnedDirectories,
+} from '@muster/core/confinement/sandbox';
 import { backupSecretOf } from '@muster/core/data/backup-job';
 import { isGeneratedBackupSecret } from '@muster/core/data/backup-secret';
 import { currentFactsOf, currentFileOf } from '@muster/core/data/directories';

@@ -1,7 +1,10 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { Project, WantedUnit } from '@muster/core/model/project';
 import { currentProjectRevision } from '@muster/core/projects/pending-writes';
-import { impliedDependencyLines, missingStartedInstances } from '@muster/core/projects/unit-dependencies';
+import {
+  impliedDependencyLines,
+  missingStartedInstances,
+} from '@muster/core/projects/unit-dependencies';
 import type { ProjectUnits } from '@muster/core/projects/unit-dependencies';
 import { groupBy } from '@muster/core/runtime/group-by';
 import { parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';

@@ -1,5 +1,12 @@
-import { missingInstanceWarning, quotedSettingsLine, unusedJobWarning } from '@muster/core/projects/start-advice';
-import { missingStartedInstances, projectDependencyWarnings } from '@muster/core/projects/unit-dependencies';
+import {
+  missingInstanceWarning,
+  quotedSettingsLine,
+  unusedJobWarning,
+} from '@muster/core/projects/start-advice';
+import {
+  missingStartedInstances,
+  projectDependencyWarnings,
+} from '@muster/core/projects/unit-dependencies';
 import { groupBy } from '@muster/core/runtime/group-by';
 import { firstFewSentences } from '@muster/core/text/first-few';
 import type { ProjectPlanBody } from '@muster/protocol/bodies';

@@ -1,5 +1,10 @@
 import { assetPathsOf, locateAssetPath } from '@muster/core/files/assets';
-import { sourcesForArchitecture, sourcesWithDigests, withMergedBundles, withOwnBundles } from '@muster/core/files/bundle-lines';
+import {
+  sourcesForArchitecture,
+  sourcesWithDigests,
+  withMergedBundles,
+  withOwnBundles,
+} from '@muster/core/files/bundle-lines';
 import type { SourceWithDigest } from '@muster/core/files/bundle-lines';
 import { fileSourceName } from '@muster/core/files/sources';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
@@ -7,7 +12,12 @@ import type { Digest } from '@muster/core/model/bundle';
 import type { Project } from '@muster/core/model/project';
 import { currentProjectRevision } from '@muster/core/projects/pending-writes';
 import { keptCopiesOf } from '@muster/core/status/kept-copies';
-import { hashUnitFile, optionValues, serializeUnitFile, tryParseUnitFile } from '@muster/core/unit-file/parser';
+import {
+  hashUnitFile,
+  optionValues,
+  serializeUnitFile,
+  tryParseUnitFile,
+} from '@muster/core/unit-file/parser';
 import type { UnitFile } from '@muster/core/unit-file/parser';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
 import { isBundleOnReplica, machinesWithBundle } from '../files/holders.ts';

@@ -2,7 +2,14 @@ import { backedUpDirectories } from '@muster/core/data/backup-job';
 import { backupUnitsOf } from '@muster/core/data/backup-names';
 import { withOwnBundles } from '@muster/core/files/bundle-lines';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
-import type { Project, ProjectRevision, RevisionUnitEntry, RemovalPolicy, RevisionContent, WantedUnit } from '@muster/core/model/project';
+import type {
+  Project,
+  ProjectRevision,
+  RevisionUnitEntry,
+  RemovalPolicy,
+  RevisionContent,
+  WantedUnit,
+} from '@muster/core/model/project';
 import type { Revision, Unit } from '@muster/core/model/unit';
 import { isDroppedByRevision, currentProjectRevision } from '@muster/core/projects/pending-writes';
 import type { ProjectUnits } from '@muster/core/projects/unit-dependencies';

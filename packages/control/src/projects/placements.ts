@@ -1,5 +1,9 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
-import type { PlacementExplainer, UnitExplanation, PlacementPreview } from '@muster/core/interfaces/explainer';
+import type {
+  PlacementExplainer,
+  UnitExplanation,
+  PlacementPreview,
+} from '@muster/core/interfaces/explainer';
 import type { Handover, RevisionContent } from '@muster/core/model/project';
 import type { Unit } from '@muster/core/model/unit';
 import { groupBy } from '@muster/core/runtime/group-by';

@@ -6,7 +6,11 @@ import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { instancesUnblockedByStop } from '@muster/core/status/failed-change';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
-import type { FailedChangeBody, FailedChangesBody, UnitWriteResultBody } from '@muster/protocol/bodies';
+import type {
+  FailedChangeBody,
+  FailedChangesBody,
+  UnitWriteResultBody,
+} from '@muster/protocol/bodies';
 import { viewCatchUpTimeoutMs } from '../common/retry.ts';
 import { getsLastHealthyVersion, storedFailureOfUnitFile } from './failed-file.ts';
 

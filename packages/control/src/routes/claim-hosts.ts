@@ -1,4 +1,8 @@
-import type { UnitRegistry, UnitWrite, UnitWriteResult } from '@muster/core/interfaces/unit-registry';
+import type {
+  UnitRegistry,
+  UnitWrite,
+  UnitWriteResult,
+} from '@muster/core/interfaces/unit-registry';
 import type { RouteClaimWrite } from '@muster/core/model/route';
 import type { Revision } from '@muster/core/model/unit';
 import { Mutex } from '@muster/core/runtime/concurrency';

@@ -1,6 +1,10 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { RouteClaimWrite } from '@muster/core/model/route';
-import { dueUnitWrites, isRolledOut, currentProjectRevision } from '@muster/core/projects/pending-writes';
+import {
+  dueUnitWrites,
+  isRolledOut,
+  currentProjectRevision,
+} from '@muster/core/projects/pending-writes';
 import { routeKey } from '@muster/core/routes/backends';
 import { routeHostRefs } from '@muster/core/routes/host-references';
 import type { RouteHostRef } from '@muster/core/routes/host-references';

@@ -2,7 +2,11 @@ import { withCanonicalSpelling } from '@muster/core/options/spelling';
 import { UnitFileSyntaxError } from '@muster/core/runtime/errors';
 import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
-import { hashUnitFile, parseUnitFileOrError, serializeUnitFile } from '@muster/core/unit-file/parser';
+import {
+  hashUnitFile,
+  parseUnitFileOrError,
+  serializeUnitFile,
+} from '@muster/core/unit-file/parser';
 import type { UnitFile } from '@muster/core/unit-file/parser';
 import { OptionSizeLimiter } from '@muster/core/unit-file/size-limits';
 import { parseUnitName, templateOf } from '@muster/core/unit-file/unit-name';

@@ -1,5 +1,9 @@
 import type { UnitWrite } from '@muster/core/interfaces/unit-registry';
-import { bumpRestartCounter, bumpRestartsOnMachines, carryOverRerun } from '@muster/core/model/restart-counters';
+import {
+  bumpRestartCounter,
+  bumpRestartsOnMachines,
+  carryOverRerun,
+} from '@muster/core/model/restart-counters';
 import type { RestartCounters } from '@muster/core/model/restart-counters';
 import type { ChangeFailure, RollingUpdate } from '@muster/core/model/rolling-update';
 import type { DesiredState, Origin, Unit } from '@muster/core/model/unit';

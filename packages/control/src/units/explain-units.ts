@@ -5,7 +5,11 @@ import { NotFoundError } from '@muster/core/runtime/errors';
 import { keptCopiesOf, keptCopyDifference } from '@muster/core/status/kept-copies';
 import { shortList } from '@muster/core/text/first-few';
 import { closestWordWithin } from '@muster/core/text/suggestions';
-import type { PlacementExplainBody, UnitsDryRunBody, UnitsDryRunRequest } from '@muster/protocol/bodies';
+import type {
+  PlacementExplainBody,
+  UnitsDryRunBody,
+  UnitsDryRunRequest,
+} from '@muster/protocol/bodies';
 import type { PlanningWriteContext } from '../common/context.ts';
 import { dryRunUnits } from './write-units.ts';
 

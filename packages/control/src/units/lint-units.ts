@@ -6,7 +6,12 @@ import type { Clock } from '@muster/core/runtime/clock';
 import { withTimeout } from '@muster/core/runtime/timeout';
 import { tryParseUnitFile } from '@muster/core/unit-file/parser';
 import type { UnitFile } from '@muster/core/unit-file/parser';
-import type { ProjectPlanBody, ProjectApplyRequest, UnitWriteRequest, UnitWriteResultBody } from '@muster/protocol/bodies';
+import type {
+  ProjectPlanBody,
+  ProjectApplyRequest,
+  UnitWriteRequest,
+  UnitWriteResultBody,
+} from '@muster/protocol/bodies';
 
 interface Sources {
   readonly units: Pick<UnitRegistry, 'units'>;

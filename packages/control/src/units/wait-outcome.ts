@@ -6,7 +6,11 @@ import { drainingSubState, describeDownload } from '@muster/core/model/unit-stat
 import type { UnitState } from '@muster/core/model/unit-state';
 import { processActivityOf, isActive, isDown } from '@muster/core/status/activity';
 import { conditionOf, unitRefusalReason } from '@muster/core/status/condition';
-import { healthCheckNote, unitFailureReason, describeFlapping } from '@muster/core/status/failure-phrases';
+import {
+  healthCheckNote,
+  unitFailureReason,
+  describeFlapping,
+} from '@muster/core/status/failure-phrases';
 import type { WaitRequest } from '@muster/protocol/bodies';
 import { currentHolderAssignments, isStateUpToDate } from '../render/current-state.ts';
 import type { UnitWithCopies } from '../render/current-state.ts';

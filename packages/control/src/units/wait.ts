@@ -1,4 +1,8 @@
-import type { ChangedRecords, ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
+import type {
+  ChangedRecords,
+  ClusterSnapshot,
+  ClusterView,
+} from '@muster/core/interfaces/cluster-view';
 import type { PlacementExplainer } from '@muster/core/interfaces/explainer';
 import type { Clock } from '@muster/core/runtime/clock';
 import { messageOf, MusterError } from '@muster/core/runtime/errors';

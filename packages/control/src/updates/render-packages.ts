@@ -2,7 +2,11 @@ import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { Machine } from '@muster/core/model/machine';
 import { isCordonedOrDraining } from '@muster/core/model/maintenance';
 import type { PackageUpdates, ReleaseUpgradeReport } from '@muster/core/model/package-updates';
-import { awaitedInstallation, describeSoakFault, unexercisedServices } from '@muster/core/updates/package-rollout';
+import {
+  awaitedInstallation,
+  describeSoakFault,
+  unexercisedServices,
+} from '@muster/core/updates/package-rollout';
 import { retryTimeOf, undoRefusal } from '@muster/core/updates/package-undo';
 import { updateGroupOf } from '@muster/core/updates/reboot-facts';
 import { rebootWindowState } from '@muster/core/updates/window';

@@ -1,7 +1,12 @@
 import { existsSync, statSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { backedUpDirectories, backupSecretIn, dataScriptDirectory, unitsWithBackup } from '@muster/core/data/backup-job';
+import {
+  backedUpDirectories,
+  backupSecretIn,
+  dataScriptDirectory,
+  unitsWithBackup,
+} from '@muster/core/data/backup-job';
 import { backupUnitsOf } from '@muster/core/data/backup-names';
 import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
 import type { Machine } from '@muster/core/model/machine';

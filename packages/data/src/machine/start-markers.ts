@@ -10,7 +10,11 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import type { LocalDataState, StartMarkerStore, StorageAnswer } from '@muster/agent/prepare/empty-start-guard';
+import type {
+  LocalDataState,
+  StartMarkerStore,
+  StorageAnswer,
+} from '@muster/agent/prepare/empty-start-guard';
 import type { BackupGroup, UncheckedStart } from '@muster/core/model/backup-group';
 import { errorCodeOf, tryOrNull } from '@muster/core/runtime/errors';
 import { backupRecordDirectory } from './backup-records.ts';

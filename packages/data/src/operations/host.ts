@@ -3,7 +3,15 @@ import type { DesiredState } from '@muster/core/model/unit';
 import type { Clock } from '@muster/core/runtime/clock';
 import { CommandFailedError } from '@muster/core/runtime/command-errors';
 import type { UnitFile } from '@muster/core/unit-file/parser';
-import type { DataMovePlanBody, DataRestorePlanBody, ExecsStoppedBody, ExecTargetBody, MoveBegunBody, MoveRequest, UnitWriteRequest } from '@muster/protocol/bodies';
+import type {
+  DataMovePlanBody,
+  DataRestorePlanBody,
+  ExecsStoppedBody,
+  ExecTargetBody,
+  MoveBegunBody,
+  MoveRequest,
+  UnitWriteRequest,
+} from '@muster/protocol/bodies';
 
 /** A machine has not answered. The same step may succeed later. */
 export class ContactLostError extends CommandFailedError {}

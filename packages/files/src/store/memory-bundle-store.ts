@@ -2,7 +2,11 @@ import { FilesMismatchError, FilesNoSpaceError } from '@muster/core/files/errors
 import type { FileEntry, Manifest } from '@muster/core/files/manifest';
 import { selectedFiles, buildSelection } from '@muster/core/files/selection';
 import type { FileSelection } from '@muster/core/files/selection';
-import type { AddBundleOptions, BundleContentStream, BundleStore } from '@muster/core/interfaces/bundle-store';
+import type {
+  AddBundleOptions,
+  BundleContentStream,
+  BundleStore,
+} from '@muster/core/interfaces/bundle-store';
 import type { Digest } from '@muster/core/model/bundle';
 import type { Clock, Unsubscribe } from '@muster/core/runtime/clock';
 import { NotFoundError } from '@muster/core/runtime/errors';

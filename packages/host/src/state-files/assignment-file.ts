@@ -2,7 +2,11 @@ import { createHash } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import type { AssignmentDiskStore, CachedAssignments, EtcdIdentityStore } from '@muster/core/interfaces/local-state';
+import type {
+  AssignmentDiskStore,
+  CachedAssignments,
+  EtcdIdentityStore,
+} from '@muster/core/interfaces/local-state';
 import type { Assignment } from '@muster/core/model/assignment';
 import type { Log } from '@muster/core/runtime/log';
 import { isJsonObject } from '@muster/core/text/json-fields';

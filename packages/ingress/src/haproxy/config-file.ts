@@ -1,6 +1,13 @@
 import { createHash } from 'node:crypto';
 import { proxyCredentialPrefixes } from '@muster/core/model/credential';
-import { defaultRouteTimeoutMs, hostAsIdentifier, isWildcardHost, routeHostProblem, routePathProblem, wildcardOfHost } from '@muster/core/model/route';
+import {
+  defaultRouteTimeoutMs,
+  hostAsIdentifier,
+  isWildcardHost,
+  routeHostProblem,
+  routePathProblem,
+  wildcardOfHost,
+} from '@muster/core/model/route';
 import type { RoutePath, TrustedProxies } from '@muster/core/model/route';
 import type { Revision } from '@muster/core/model/unit';
 import { routeKey } from '@muster/core/routes/backends';

@@ -1,5 +1,10 @@
 import type { RecordCacheSnapshot } from '@muster/core/interfaces/discovery';
-import { exactHostProblem, hostAsIdentifier, isWildcardHost, wildcardOfHost } from '@muster/core/model/route';
+import {
+  exactHostProblem,
+  hostAsIdentifier,
+  isWildcardHost,
+  wildcardOfHost,
+} from '@muster/core/model/route';
 import type { RouteHost } from '@muster/core/model/route';
 
 /**

@@ -1,5 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { ProxyConfigUpdater, LocalProxyUnitState, ProxyStart } from '@muster/agent/prepare/proxy';
+import type {
+  ProxyConfigUpdater,
+  LocalProxyUnitState,
+  ProxyStart,
+} from '@muster/agent/prepare/proxy';
 import type { LocalTraffic } from '@muster/core/model/traffic';
 import { messageOf } from '@muster/core/runtime/errors';
 import { withTimeout } from '@muster/core/runtime/timeout';

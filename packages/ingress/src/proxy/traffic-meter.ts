@@ -1,6 +1,11 @@
 import type { Address } from '@muster/core/model/address';
 import { noTraffic, sumTraffic, trafficHistoryMinutes } from '@muster/core/model/traffic';
-import type { CopyTraffic, LocalTraffic, RouteTraffic, TrafficCounts } from '@muster/core/model/traffic';
+import type {
+  CopyTraffic,
+  LocalTraffic,
+  RouteTraffic,
+  TrafficCounts,
+} from '@muster/core/model/traffic';
 import { isIpAddress } from '@muster/core/options/ports';
 import { routeKey } from '@muster/core/routes/backends';
 import type { Clock } from '@muster/core/runtime/clock';

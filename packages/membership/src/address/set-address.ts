@@ -11,7 +11,12 @@ import { systemctl } from '@muster/host/runtime/run-program';
 import { writeMembership } from '@muster/host/state-files/membership-file';
 import { etcdService, LocalEtcd } from '@muster/servers/members/local-etcd';
 import { checkCertificateExpiry } from '@muster/servers/members/own-certificates';
-import { fetchEtcdReport, fetchEtcdReports, maxConcurrentCalls, sendRestoreNotice } from '@muster/servers/notices/ask-machines';
+import {
+  fetchEtcdReport,
+  fetchEtcdReports,
+  maxConcurrentCalls,
+  sendRestoreNotice,
+} from '@muster/servers/notices/ask-machines';
 import { lastKnownAddresses, MachineAddressFile } from '@muster/servers/notices/known-machines';
 import { stepDownMarkerFile, steppedDownMessage } from '@muster/servers/notices/notice-files';
 import { createRestoreNotice } from '@muster/servers/notices/server-rounds';

@@ -1,6 +1,10 @@
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import type { Membership } from '@muster/host/config/membership';
-import { isOwnAddress, lostAddressMessage, currentListenAddress } from '@muster/host/config/own-address';
+import {
+  isOwnAddress,
+  lostAddressMessage,
+  currentListenAddress,
+} from '@muster/host/config/own-address';
 import { readMachineAddress } from '@muster/host/machine/facts';
 
 interface AddressWatch extends ClockAndLog {

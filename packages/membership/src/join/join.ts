@@ -14,7 +14,11 @@ import { certificateHostOfUrl } from '@muster/host/machine/advertised-url';
 import { writeMembership } from '@muster/host/state-files/membership-file';
 import { openTunnelHost } from '@muster/network/encryption/tunnel-host';
 import { openFirewallHost } from '@muster/network/firewall/firewall-host';
-import { checkCertificateExpiry, ensureMachineKey, saveCertificates } from '@muster/servers/members/own-certificates';
+import {
+  checkCertificateExpiry,
+  ensureMachineKey,
+  saveCertificates,
+} from '@muster/servers/members/own-certificates';
 import { findEtcdMember, maxVoters } from '@muster/servers/members/plan-members';
 import { splitJoinToken } from '@muster/trust/tokens';
 import {

@@ -7,7 +7,11 @@ import type { JoinRequest } from '@muster/core/interfaces/setup';
 import { messageOf } from '@muster/core/runtime/errors';
 import { ports, tlsPaths } from '@muster/host/config/membership';
 import type { Membership } from '@muster/host/config/membership';
-import { sourceAddressFor, isOwnAddress, lostAddressMessage } from '@muster/host/config/own-address';
+import {
+  sourceAddressFor,
+  isOwnAddress,
+  lostAddressMessage,
+} from '@muster/host/config/own-address';
 import { readApiTls } from '@muster/host/config/tls-files';
 import { certificateHostOfUrl } from '@muster/host/machine/advertised-url';
 import { writeMembership } from '@muster/host/state-files/membership-file';

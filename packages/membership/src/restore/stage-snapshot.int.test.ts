@@ -10,7 +10,11 @@ import { openEtcdAdmin } from '@muster/registry/members/etcd-admin';
 import type { EtcdAdmin } from '@muster/registry/members/etcd-admin';
 import { RestoredEtcdEditor } from '@muster/registry/members/restored-data';
 import { oldCaNoticeFile } from '@muster/servers/notices/old-ca-notices';
-import { createAuthorities, firstServerIdentity, issueCertificates } from '@muster/trust/certificates';
+import {
+  createAuthorities,
+  firstServerIdentity,
+  issueCertificates,
+} from '@muster/trust/certificates';
 import { createKey, publicKeyOf } from '@muster/trust/keys';
 import { etcdUserOf } from '@muster/trust/names';
 import { tlsPaths } from '../../../host/src/config/membership.ts';

@@ -11,7 +11,11 @@ import { isOwnAddress } from '@muster/host/config/own-address';
 import { readMachineAddress } from '@muster/host/machine/facts';
 import { errorCode } from '@muster/host/runtime/error-code';
 import { readOwnAddresses } from '@muster/network/firewall/firewall-host';
-import { installedEtcdVersion, minorVersionOf, testedEtcdMinor } from '@muster/servers/members/etcd-version';
+import {
+  installedEtcdVersion,
+  minorVersionOf,
+  testedEtcdMinor,
+} from '@muster/servers/members/etcd-version';
 import { etcdService, LocalEtcd } from '@muster/servers/members/local-etcd';
 import { checkUnitIsLoadable } from './services.ts';
 import type { Setup } from './setup.ts';

@@ -12,7 +12,11 @@ import { LocalEtcd } from '@muster/servers/members/local-etcd';
 import type { EtcdMemberConfig } from '@muster/servers/members/local-etcd';
 import { foreignUnitsError } from '@muster/servers/members/machine-hooks';
 import { ensureMachineKey, saveCertificates } from '@muster/servers/members/own-certificates';
-import { createAuthorities, storeClusterAuthorities, issueFirstServerCerts } from '@muster/trust/certificates';
+import {
+  createAuthorities,
+  storeClusterAuthorities,
+  issueFirstServerCerts,
+} from '@muster/trust/certificates';
 import { caFingerprintOf } from '@muster/trust/keys';
 import { createToken } from '@muster/trust/tokens';
 import {

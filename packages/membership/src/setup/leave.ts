@@ -12,7 +12,11 @@ import { isOwnAddress } from '@muster/host/config/own-address';
 import { readApiTls } from '@muster/host/config/tls-files';
 import { runProgramOrThrow } from '@muster/host/runtime/run-program';
 import { writeMembership } from '@muster/host/state-files/membership-file';
-import { removeBundleStore, bundleStoreDirectory, listStoredBundles } from '@muster/provision/files/store-files';
+import {
+  removeBundleStore,
+  bundleStoreDirectory,
+  listStoredBundles,
+} from '@muster/provision/files/store-files';
 import { removeNamesFromHostsFiles } from '@muster/provision/names/write-names';
 import type { EtcdAdmin } from '@muster/registry/members/etcd-admin';
 import type { Roster } from '@muster/registry/members/roster';

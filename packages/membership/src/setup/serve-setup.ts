@@ -5,9 +5,19 @@ import { ApiError } from '@muster/client/api-error';
 import { UnreachableError } from '@muster/client/endpoint';
 import type { SetupMessage, SetupRequest } from '@muster/core/interfaces/setup';
 import { InvalidInputError, messageOf, StoreUnavailableError } from '@muster/core/runtime/errors';
-import { ConfigError, loadConfigWithoutMembership, loadSystemConfig } from '@muster/host/config/config';
+import {
+  ConfigError,
+  loadConfigWithoutMembership,
+  loadSystemConfig,
+} from '@muster/host/config/config';
 import type { Config } from '@muster/host/config/config-model';
-import { machineIdMismatchMessage, leaveInProgressMessage, readMembership, pendingRestorePath, restoreInterruptedMessage } from '@muster/host/config/membership';
+import {
+  machineIdMismatchMessage,
+  leaveInProgressMessage,
+  readMembership,
+  pendingRestorePath,
+  restoreInterruptedMessage,
+} from '@muster/host/config/membership';
 import type { Membership } from '@muster/host/config/membership';
 import { detectMachineInfo } from '@muster/host/machine/facts';
 import { createClock } from '@muster/host/runtime/clock';

@@ -1,5 +1,12 @@
 import { tunnelPackages } from '@muster/core/model/encryption';
-import type { EncryptionBody, FirewallBody, NewTokenBody, OsUpdatesBody, SchedulerPolicyBody, ServersBody } from '@muster/protocol/bodies';
+import type {
+  EncryptionBody,
+  FirewallBody,
+  NewTokenBody,
+  OsUpdatesBody,
+  SchedulerPolicyBody,
+  ServersBody,
+} from '@muster/protocol/bodies';
 import type { ClusterFacts } from './plan.ts';
 import type { Host } from './ssh-host.ts';
 

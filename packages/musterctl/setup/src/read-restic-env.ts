@@ -1,6 +1,11 @@
 import { homedir } from 'node:os';
 import { dirname, resolve } from 'node:path';
-import { assertBackupStorageVariables, formatResticEnv, parseResticEnv, resticLocationOf } from '@muster/core/data/restic-env';
+import {
+  assertBackupStorageVariables,
+  formatResticEnv,
+  parseResticEnv,
+  resticLocationOf,
+} from '@muster/core/data/restic-env';
 import { InvalidInputError } from '@muster/core/runtime/errors';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { readSecret } from '@muster/cli-base/args/read-secret';

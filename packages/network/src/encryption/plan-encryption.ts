@@ -2,7 +2,11 @@ import { isDeepStrictEqual } from 'node:util';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { predatesEncryption } from '@muster/core/model/encryption';
 import type { EncryptionSettings, TunnelPeer } from '@muster/core/model/encryption';
-import { machinesBehindEncryption, tunnelFailures, whyNoTunnelPeer } from '@muster/core/status/encryption-problems';
+import {
+  machinesBehindEncryption,
+  tunnelFailures,
+  whyNoTunnelPeer,
+} from '@muster/core/status/encryption-problems';
 import { isWellFormedPeer } from './tunnel-host.ts';
 
 type Settings = Omit<EncryptionSettings, 'modRevision'>;

@@ -1,4 +1,9 @@
-import { clientPorts, formatPortSpan, mergePortSpans, projectSliceName } from '@muster/core/confinement/sandbox';
+import {
+  clientPorts,
+  formatPortSpan,
+  mergePortSpans,
+  projectSliceName,
+} from '@muster/core/confinement/sandbox';
 import { tunnelPort } from '@muster/core/model/encryption';
 import type { PortSpan, StoredLimits } from '@muster/core/model/limits';
 import { addressRules, nftBlock, tableScripts, withSet } from '../nftables/script.ts';

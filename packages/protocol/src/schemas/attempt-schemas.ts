@@ -1,5 +1,10 @@
 import * as Type from '@sinclair/typebox';
-import { attemptSteps, commitPhases, maxAttemptErrorLength, maxAttemptLogLength } from '@muster/core/model/sync-attempt';
+import {
+  attemptSteps,
+  commitPhases,
+  maxAttemptErrorLength,
+  maxAttemptLogLength,
+} from '@muster/core/model/sync-attempt';
 import { commitReasons } from '@muster/core/projects/commit-fate';
 import { snapshotResponse } from './common-responses.ts';
 import { unitName } from './requests.ts';

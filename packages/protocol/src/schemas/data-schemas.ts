@@ -1,7 +1,11 @@
 import * as Type from '@sinclair/typebox';
 import { dataCopyKinds } from '@muster/core/data/copies';
 import { dataLosses, wayBackCodes } from '@muster/core/data/way-back';
-import { dataOperationKinds, dataOperationPhases, dataOperationResults } from '@muster/core/model/data-operation';
+import {
+  dataOperationKinds,
+  dataOperationPhases,
+  dataOperationResults,
+} from '@muster/core/model/data-operation';
 import { backupMethods } from '@muster/core/options/backup';
 import { machine, snapshotResponse } from './common-responses.ts';
 import { switchParameter } from './queries.ts';

@@ -1,6 +1,13 @@
 import * as Type from '@sinclair/typebox';
-import { policySettingEntries, policySettingNames as names } from '@muster/core/model/cluster-settings';
-import type { PolicySetting, PolicySettingName, SettingValues } from '@muster/core/model/cluster-settings';
+import {
+  policySettingEntries,
+  policySettingNames as names,
+} from '@muster/core/model/cluster-settings';
+import type {
+  PolicySetting,
+  PolicySettingName,
+  SettingValues,
+} from '@muster/core/model/cluster-settings';
 import { origin } from './common-responses.ts';
 import {
   boundedRequestArray,

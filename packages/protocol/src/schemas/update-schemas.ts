@@ -1,5 +1,10 @@
 import * as Type from '@sinclair/typebox';
-import { installScopes, packageStates, undoStages, undoStates } from '@muster/core/model/package-updates';
+import {
+  installScopes,
+  packageStates,
+  undoStages,
+  undoStates,
+} from '@muster/core/model/package-updates';
 import { machine, origin, reason, revision, snapshotResponse } from './common-responses.ts';
 import {
   enumOf,

@@ -1,6 +1,11 @@
 import { FilesNoSpaceError, FilesUnavailableError } from '@muster/core/files/errors';
 import type { Manifest } from '@muster/core/files/manifest';
-import type { AddBundleOptions, BundleProvider, BundleStore, ServedBundles } from '@muster/core/interfaces/bundle-store';
+import type {
+  AddBundleOptions,
+  BundleProvider,
+  BundleStore,
+  ServedBundles,
+} from '@muster/core/interfaces/bundle-store';
 import type { Digest } from '@muster/core/model/bundle';
 import type { Unsubscribe } from '@muster/core/runtime/clock';
 import { tryOrNull } from '@muster/core/runtime/errors';

@@ -6,7 +6,10 @@ import { formatProcessExit } from '@muster/core/model/exit-status';
 import { messageOf } from '@muster/core/runtime/errors';
 import { expandSpecifiers } from '@muster/core/unit-file/unit-name';
 import { CheckCommandRunner } from '@muster/systemd/commands/check-commands';
-import type { CheckCommandOptions, CheckCommandResult } from '@muster/systemd/commands/check-commands';
+import type {
+  CheckCommandOptions,
+  CheckCommandResult,
+} from '@muster/systemd/commands/check-commands';
 import { ContainerHealthReader } from '@muster/systemd/podman/container-health';
 import {
   describeProbe,

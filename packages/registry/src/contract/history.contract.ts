@@ -2,7 +2,11 @@ import { HistoryCompactedError } from '@muster/core/interfaces/history';
 import type { ChangeBatch, HistoryQuery } from '@muster/core/interfaces/history';
 import type { Leadership } from '@muster/core/interfaces/leadership';
 import type { Revision } from '@muster/core/model/unit';
-import { InvalidInputError, StoreUnavailableError, StoreUntrustedError } from '@muster/core/runtime/errors';
+import {
+  InvalidInputError,
+  StoreUnavailableError,
+  StoreUntrustedError,
+} from '@muster/core/runtime/errors';
 import { MemoryLeaseStore } from '../fake-registry.ts';
 import type { Registry } from '../registry.ts';
 import { facts, hashOf, placing, report, unitWrite, until } from '../testing/fixture.ts';

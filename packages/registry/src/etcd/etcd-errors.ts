@@ -1,4 +1,9 @@
-import { InvalidInputError, messageOf, StoreFullError, StoreUnavailableError } from '@muster/core/runtime/errors';
+import {
+  InvalidInputError,
+  messageOf,
+  StoreFullError,
+  StoreUnavailableError,
+} from '@muster/core/runtime/errors';
 import type { MusterError } from '@muster/core/runtime/errors';
 import { manualPage } from '@muster/core/runtime/manual';
 import {

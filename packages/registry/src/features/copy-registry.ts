@@ -1,4 +1,8 @@
-import type { BundleCopyRegistry, ClusterBundleRecords, BundleSourceMachine } from '@muster/core/interfaces/copy-registry';
+import type {
+  BundleCopyRegistry,
+  ClusterBundleRecords,
+  BundleSourceMachine,
+} from '@muster/core/interfaces/copy-registry';
 import type { Digest, BundleReplicationStatus } from '@muster/core/model/bundle';
 import type { Machine } from '@muster/core/model/machine';
 import type { Revision } from '@muster/core/model/unit';

@@ -1,5 +1,10 @@
 import { HistoryCompactedError } from '@muster/core/interfaces/history';
-import type { ChangeBatch, RecordHistory, HistoryQuery, RecordChangeStream } from '@muster/core/interfaces/history';
+import type {
+  ChangeBatch,
+  RecordHistory,
+  HistoryQuery,
+  RecordChangeStream,
+} from '@muster/core/interfaces/history';
 import type { Revision } from '@muster/core/model/unit';
 import { InvalidInputError, StoreUnavailableError } from '@muster/core/runtime/errors';
 import { linkSignals } from '@muster/core/runtime/signals';

@@ -1,4 +1,11 @@
-import type { UnitAddressesWrite, CommitResult, Leadership, PlacementChange, RolloutWrite, RebootTaskWrite } from '@muster/core/interfaces/leadership';
+import type {
+  UnitAddressesWrite,
+  CommitResult,
+  Leadership,
+  PlacementChange,
+  RolloutWrite,
+  RebootTaskWrite,
+} from '@muster/core/interfaces/leadership';
 import type { UnitWrite } from '@muster/core/interfaces/unit-registry';
 import type { Digest } from '@muster/core/model/bundle';
 import type { Brake, Leader } from '@muster/core/model/cluster';

@@ -2,7 +2,11 @@ import type { LeaseTerm } from '@muster/core/model/lease-term';
 import type { Revision } from '@muster/core/model/unit';
 import { backoffMs } from '@muster/core/runtime/backoff';
 import type { Clock, Unsubscribe } from '@muster/core/runtime/clock';
-import { DuplicateMachineError, StoreUnavailableError, StoreUntrustedError } from '@muster/core/runtime/errors';
+import {
+  DuplicateMachineError,
+  StoreUnavailableError,
+  StoreUntrustedError,
+} from '@muster/core/runtime/errors';
 import { Listeners } from '@muster/core/runtime/listeners';
 import { RegistrationThrottle } from './registration-throttle.ts';
 import { LeaseReplacer } from './lease-exchange.ts';

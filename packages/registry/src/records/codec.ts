@@ -6,7 +6,15 @@ import type { Brake, Leader } from '@muster/core/model/cluster';
 import { policySettingEntries, policySettings } from '@muster/core/model/cluster-settings';
 import type { Policy, PolicySetting } from '@muster/core/model/cluster-settings';
 import type { FirewallSettings } from '@muster/core/model/firewall';
-import type { Capacity, MachineLoss, BackupFault, ExistingDiskImage, LowDataDisk, Machine, OperatorMetadata } from '@muster/core/model/machine';
+import type {
+  Capacity,
+  MachineLoss,
+  BackupFault,
+  ExistingDiskImage,
+  LowDataDisk,
+  Machine,
+  OperatorMetadata,
+} from '@muster/core/model/machine';
 import { recordVersion } from '@muster/core/model/releases';
 import type { UfwClosedPort } from '@muster/core/model/ufw';
 import { desiredStates } from '@muster/core/model/unit';

@@ -1,6 +1,10 @@
 import type { RemovalAuditEntry } from '@muster/core/interfaces/history';
 import type { Revision } from '@muster/core/model/unit';
-import { InvalidInputError, StoreFullError, StoreUnavailableError } from '@muster/core/runtime/errors';
+import {
+  InvalidInputError,
+  StoreFullError,
+  StoreUnavailableError,
+} from '@muster/core/runtime/errors';
 import { encodeAudit } from './audit-codec.ts';
 import { put, remove, unchanged, getKey } from '../store/store.ts';
 import type { Compare, Delete, Put, Store, StoredKey } from '../store/store.ts';

@@ -1,4 +1,8 @@
-import { dataOperationKinds, dataOperationPhases, dataOperationResults } from '@muster/core/model/data-operation';
+import {
+  dataOperationKinds,
+  dataOperationPhases,
+  dataOperationResults,
+} from '@muster/core/model/data-operation';
 import type { DataOperation, PreviousRestore } from '@muster/core/model/data-operation';
 import * as field from './fields.ts';
 import { namedCodec } from './table-codec.ts';

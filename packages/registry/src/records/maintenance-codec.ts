@@ -1,5 +1,10 @@
 import { drainStates, rebootStates } from '@muster/core/model/maintenance';
-import type { DrainTask, MaintenanceTask, Maintenance, RebootTask } from '@muster/core/model/maintenance';
+import type {
+  DrainTask,
+  MaintenanceTask,
+  Maintenance,
+  RebootTask,
+} from '@muster/core/model/maintenance';
 import type { UpdateGroup } from '@muster/core/model/update';
 import type { EtcdMaintenanceLock } from '@muster/core/recovery/server-health';
 import type { JsonFields } from '@muster/core/text/json-fields';

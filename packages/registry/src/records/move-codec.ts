@@ -1,5 +1,11 @@
 import { moveOrders, rebalanceEndReasons } from '@muster/core/model/move';
-import type { MoveRequester, Rebalance, RequestedMove, RequestedMoves, StartedMove } from '@muster/core/model/move';
+import type {
+  MoveRequester,
+  Rebalance,
+  RequestedMove,
+  RequestedMoves,
+  StartedMove,
+} from '@muster/core/model/move';
 import type { JsonFields } from '@muster/core/text/json-fields';
 import * as field from './fields.ts';
 import { singletonCodec } from './table-codec.ts';

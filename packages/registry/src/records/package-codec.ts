@@ -1,5 +1,21 @@
-import { installScopes, packageStates, soakFaultCauses, undoStages, undoStates } from '@muster/core/model/package-updates';
-import type { Canary, FailedUpgrade, MachineUndo, PackageChange, PackageReport, PackageUpdates, ReleaseUpgradeReport, SoakFault, UndoReport } from '@muster/core/model/package-updates';
+import {
+  installScopes,
+  packageStates,
+  soakFaultCauses,
+  undoStages,
+  undoStates,
+} from '@muster/core/model/package-updates';
+import type {
+  Canary,
+  FailedUpgrade,
+  MachineUndo,
+  PackageChange,
+  PackageReport,
+  PackageUpdates,
+  ReleaseUpgradeReport,
+  SoakFault,
+  UndoReport,
+} from '@muster/core/model/package-updates';
 import * as field from './fields.ts';
 import { namedCodec } from './table-codec.ts';
 

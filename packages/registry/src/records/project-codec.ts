@@ -1,6 +1,11 @@
 import type { StoredLimits } from '@muster/core/model/limits';
 import { removalPolicies } from '@muster/core/model/project';
-import type { Handover, Project, ProjectRevision, RevisionUnitEntry } from '@muster/core/model/project';
+import type {
+  Handover,
+  Project,
+  ProjectRevision,
+  RevisionUnitEntry,
+} from '@muster/core/model/project';
 import { attemptSteps } from '@muster/core/model/sync-attempt';
 import type { SyncAttempt } from '@muster/core/model/sync-attempt';
 import { desiredStates } from '@muster/core/model/unit';

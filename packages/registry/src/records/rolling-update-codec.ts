@@ -1,5 +1,15 @@
-import { blueGreenStages, changeFailureCodes, errorCheckResults } from '@muster/core/model/rolling-update';
-import type { RollingUpdate, RollingUpdateFields, ChangeFailure, ErrorCheck, RollingRequestGroup } from '@muster/core/model/rolling-update';
+import {
+  blueGreenStages,
+  changeFailureCodes,
+  errorCheckResults,
+} from '@muster/core/model/rolling-update';
+import type {
+  RollingUpdate,
+  RollingUpdateFields,
+  ChangeFailure,
+  ErrorCheck,
+  RollingRequestGroup,
+} from '@muster/core/model/rolling-update';
 import { groupBy } from '@muster/core/runtime/group-by';
 import { parseRecord } from '@muster/core/text/json-fields';
 import type { ParseResult } from '@muster/core/text/json-fields';

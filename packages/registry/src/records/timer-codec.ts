@@ -1,5 +1,11 @@
 import { parseProcessExit } from '@muster/core/model/exit-status';
-import type { NewerSnapshot, SnapshotSummary, TimerRecord, TimerJobRun, TimerState } from '@muster/core/model/timer';
+import type {
+  NewerSnapshot,
+  SnapshotSummary,
+  TimerRecord,
+  TimerJobRun,
+  TimerState,
+} from '@muster/core/model/timer';
 import * as field from './fields.ts';
 import { singletonCodec } from './table-codec.ts';
 

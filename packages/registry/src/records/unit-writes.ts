@@ -1,4 +1,8 @@
-import type { StickyPinWrite, MachineLossWrite, UnitWrite } from '@muster/core/interfaces/unit-registry';
+import type {
+  StickyPinWrite,
+  MachineLossWrite,
+  UnitWrite,
+} from '@muster/core/interfaces/unit-registry';
 import { newNonce } from '../store/nonce.ts';
 import { put } from '../store/store.ts';
 import { encodeLoss, encodeUnit } from './codec.ts';

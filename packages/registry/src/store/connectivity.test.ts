@@ -1,5 +1,9 @@
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import { InvalidInputError, StoreUnavailableError, StoreUntrustedError } from '@muster/core/runtime/errors';
+import {
+  InvalidInputError,
+  StoreUnavailableError,
+  StoreUntrustedError,
+} from '@muster/core/runtime/errors';
 import { ConnectivityTracker, leaseElectionGraceMs } from './connectivity.ts';
 import { MemberUnavailableError } from './store.ts';
 

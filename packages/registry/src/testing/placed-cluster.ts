@@ -1,5 +1,9 @@
 import type { StateReport } from '@muster/core/interfaces/agent-registry';
-import type { UnitRegistry, UnitWrite, UnitWriteResult } from '@muster/core/interfaces/unit-registry';
+import type {
+  UnitRegistry,
+  UnitWrite,
+  UnitWriteResult,
+} from '@muster/core/interfaces/unit-registry';
 import type { Assignment, RescheduleHistory, AssignmentRole } from '@muster/core/model/assignment';
 import type { Brake } from '@muster/core/model/cluster';
 import type { PackingStrategy } from '@muster/core/model/cluster-settings';

@@ -1,4 +1,9 @@
-import type { ChangeTracker, ClusterSnapshot, ClusterView, DisplayView } from '@muster/core/interfaces/cluster-view';
+import type {
+  ChangeTracker,
+  ClusterSnapshot,
+  ClusterView,
+  DisplayView,
+} from '@muster/core/interfaces/cluster-view';
 import type { Revision } from '@muster/core/model/unit';
 import type { Unsubscribe } from '@muster/core/runtime/clock';
 import { StoreUnavailableError } from '@muster/core/runtime/errors';

@@ -1,6 +1,10 @@
 import { currentFactsOf, unitsTiedTo } from '@muster/core/data/directories';
 import { latestDataOperationOf } from '@muster/core/data/undo-rules';
-import type { UnitExplanation, PlacementVerdict, PendingUnit } from '@muster/core/interfaces/explainer';
+import type {
+  UnitExplanation,
+  PlacementVerdict,
+  PendingUnit,
+} from '@muster/core/interfaces/explainer';
 import type { PlacementChange } from '@muster/core/interfaces/leadership';
 import { isHolder, isFailoverHistory } from '@muster/core/model/assignment';
 import type { Assignment } from '@muster/core/model/assignment';

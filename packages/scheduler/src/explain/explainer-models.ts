@@ -1,4 +1,8 @@
-import type { ChangedRecords, ChangeTracker, ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type {
+  ChangedRecords,
+  ChangeTracker,
+  ClusterSnapshot,
+} from '@muster/core/interfaces/cluster-view';
 import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { Model } from '../model/model.ts';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';

@@ -1,5 +1,9 @@
 import type { ChangeTracker, ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
-import type { PlacementExplainer, PendingUnit, UnitExplanation } from '@muster/core/interfaces/explainer';
+import type {
+  PlacementExplainer,
+  PendingUnit,
+  UnitExplanation,
+} from '@muster/core/interfaces/explainer';
 import { isHolder } from '@muster/core/model/assignment';
 import type { Unit } from '@muster/core/model/unit';
 import { getOrCreate } from '@muster/core/runtime/get-or-create';

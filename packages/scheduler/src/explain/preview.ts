@@ -1,6 +1,13 @@
 import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
-import type { PlacementExplainer, UnitExplanation, PlacementVerdict, PlacementPreview, LoneInstanceRestart, PlacementSideEffect } from '@muster/core/interfaces/explainer';
+import type {
+  PlacementExplainer,
+  UnitExplanation,
+  PlacementVerdict,
+  PlacementPreview,
+  LoneInstanceRestart,
+  PlacementSideEffect,
+} from '@muster/core/interfaces/explainer';
 import type { PlacementChange } from '@muster/core/interfaces/leadership';
 import { isHolder } from '@muster/core/model/assignment';
 import type { Assignment } from '@muster/core/model/assignment';

@@ -7,7 +7,13 @@ import type { Unit } from '@muster/core/model/unit';
 import type { UnitState } from '@muster/core/model/unit-state';
 import { receivesProxyRequests } from '@muster/core/routes/backends';
 import { processActivityOf, isActive, isDown } from '@muster/core/status/activity';
-import { conditionOf, isServing, isFailureCondition, outcomeOf, hasBecomeUnhealthy } from '@muster/core/status/condition';
+import {
+  conditionOf,
+  isServing,
+  isFailureCondition,
+  outcomeOf,
+  hasBecomeUnhealthy,
+} from '@muster/core/status/condition';
 import type { Condition, CopyChangeOutcome } from '@muster/core/status/condition';
 import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import type { UnitSpec } from './unit-spec.ts';

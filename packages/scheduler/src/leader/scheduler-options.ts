@@ -1,6 +1,11 @@
 import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
 import type { EtcdMemberProber } from '@muster/core/interfaces/etcd-members';
-import type { LeaderCampaign, CommitResult, Leadership, StoreConnectivity } from '@muster/core/interfaces/leadership';
+import type {
+  LeaderCampaign,
+  CommitResult,
+  Leadership,
+  StoreConnectivity,
+} from '@muster/core/interfaces/leadership';
 import type { LeaseAgeReader } from '@muster/core/interfaces/machine-leases';
 import type { CopyTraffic } from '@muster/core/model/traffic';
 import type { ReconcilePassMetrics } from '@muster/core/runtime/call-observer';

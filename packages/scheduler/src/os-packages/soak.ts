@@ -3,7 +3,11 @@ import type { RequestedMove } from '@muster/core/model/move';
 import { osUpdatesRequester } from '@muster/core/model/package-updates';
 import type { Canary, PackageUpdates } from '@muster/core/model/package-updates';
 import type { ErrorComparison } from '@muster/core/model/traffic';
-import { describeErrorCounts, errorCheckBounds, exceedsErrorLimit } from '@muster/core/routes/error-limit';
+import {
+  describeErrorCounts,
+  errorCheckBounds,
+  exceedsErrorLimit,
+} from '@muster/core/routes/error-limit';
 import { lastHealthyVersion } from '@muster/core/status/failed-change';
 import { describeCrash } from '@muster/core/status/failure-phrases';
 import { isSurgeName } from '@muster/core/unit-file/surge-name';

@@ -2,9 +2,19 @@ import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { Machine } from '@muster/core/model/machine';
 import type { RebootTask } from '@muster/core/model/maintenance';
 import { osUpdatesRequester } from '@muster/core/model/package-updates';
-import type { Canary, MachineUndo, PackageReport, PackageUpdates } from '@muster/core/model/package-updates';
+import type {
+  Canary,
+  MachineUndo,
+  PackageReport,
+  PackageUpdates,
+} from '@muster/core/model/package-updates';
 import { packageReportOf } from '@muster/core/updates/package-rollout';
-import { isRolledBack, undoRefusal, unfinishedUndos, withUndo } from '@muster/core/updates/package-undo';
+import {
+  isRolledBack,
+  undoRefusal,
+  unfinishedUndos,
+  withUndo,
+} from '@muster/core/updates/package-undo';
 import { machineRebootInfo } from '@muster/core/updates/reboot-facts';
 import { packagesOfPlan } from '../reboots/package-rules.ts';
 

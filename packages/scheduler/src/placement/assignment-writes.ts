@@ -12,7 +12,11 @@ import { isTriggerUnit } from '@muster/core/options/companions';
 import { currentProjectRevision } from '@muster/core/projects/pending-writes';
 import { previousDataOwners } from '@muster/core/projects/renamed-units';
 import { isActive } from '@muster/core/status/activity';
-import { failureBlockingNewFile, fileDuringHaltedChange, rollingUpdateOf } from '@muster/core/status/failed-change';
+import {
+  failureBlockingNewFile,
+  fileDuringHaltedChange,
+  rollingUpdateOf,
+} from '@muster/core/status/failed-change';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { assignmentsOf, failuresToStore } from './plan-state.ts';
 import type { DesiredPlacements, PlanState } from './plan-state.ts';

@@ -1,7 +1,11 @@
 import { confinedProjectOf } from '@muster/core/confinement/ownership';
 import { allProjectLimits } from '@muster/core/confinement/project-limits';
 import { backupGroupsOf } from '@muster/core/data/backup-groups';
-import type { ByUnitAndMachine, ChangedRecords, ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type {
+  ByUnitAndMachine,
+  ChangedRecords,
+  ClusterSnapshot,
+} from '@muster/core/interfaces/cluster-view';
 import { isHolder } from '@muster/core/model/assignment';
 import type { BackupGroup } from '@muster/core/model/backup-group';
 import type { CorruptRecord } from '@muster/core/model/cluster';

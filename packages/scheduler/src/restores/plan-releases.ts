@@ -5,7 +5,11 @@ import { currentProjectRevision } from '@muster/core/projects/pending-writes';
 import { assignmentProgress, unitProgress } from '@muster/core/projects/unit-progress';
 import type { KeptCopy, KeptCopyRelease } from '@muster/core/recovery/kept';
 import { isServing } from '@muster/core/status/condition';
-import { isKeptCopyReleased, keptCopiesOf, keptCopyDifference } from '@muster/core/status/kept-copies';
+import {
+  isKeptCopyReleased,
+  keptCopiesOf,
+  keptCopyDifference,
+} from '@muster/core/status/kept-copies';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { templateOf } from '@muster/core/unit-file/unit-name';
 import { earliestDeadline } from '../placement/up-timer.ts';

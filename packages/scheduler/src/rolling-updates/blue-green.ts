@@ -1,7 +1,11 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { Address } from '@muster/core/model/address';
 import type { Assignment } from '@muster/core/model/assignment';
-import type { BlueGreenStage, RollingUpdateFields, RollingRequestGroup } from '@muster/core/model/rolling-update';
+import type {
+  BlueGreenStage,
+  RollingUpdateFields,
+  RollingRequestGroup,
+} from '@muster/core/model/rolling-update';
 import type { Unit } from '@muster/core/model/unit';
 import { enforcesAccessRules, strictestAccessRules } from '@muster/core/routes/route-settings';
 import { findBlockingFailure } from '@muster/core/status/failed-change';

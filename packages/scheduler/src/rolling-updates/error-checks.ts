@@ -3,7 +3,12 @@ import type { Assignment } from '@muster/core/model/assignment';
 import type { ErrorCheck, RollingUpdateFields } from '@muster/core/model/rolling-update';
 import { noTraffic } from '@muster/core/model/traffic';
 import type { Unit } from '@muster/core/model/unit';
-import { describeErrorCounts, errorCheckBounds, errorPercent, exceedsErrorLimit } from '@muster/core/routes/error-limit';
+import {
+  describeErrorCounts,
+  errorCheckBounds,
+  errorPercent,
+  exceedsErrorLimit,
+} from '@muster/core/routes/error-limit';
 import { findBlockingFailure } from '@muster/core/status/failed-change';
 import { surgeSourceHash } from '@muster/core/unit-facts/surge-file';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';

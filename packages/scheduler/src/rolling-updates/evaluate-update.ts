@@ -1,7 +1,12 @@
 import type { Assignment } from '@muster/core/model/assignment';
 import { movesUnderWay } from '@muster/core/model/move';
 import { waitsForTurn } from '@muster/core/model/rolling-update';
-import type { RollingUpdate, RollingUpdateFields, ChangeFailure, RollingRequestGroup } from '@muster/core/model/rolling-update';
+import type {
+  RollingUpdate,
+  RollingUpdateFields,
+  ChangeFailure,
+  RollingRequestGroup,
+} from '@muster/core/model/rolling-update';
 import type { Unit } from '@muster/core/model/unit';
 import { groupBy } from '@muster/core/runtime/group-by';
 import { findBlockingFailure, changeFailureOfFile } from '@muster/core/status/failed-change';

@@ -1,6 +1,10 @@
 import { isHolder } from '@muster/core/model/assignment';
 import { waitsForTurn } from '@muster/core/model/rolling-update';
-import type { RollingUpdate, RollingUpdateFields, ChangeWrite } from '@muster/core/model/rolling-update';
+import type {
+  RollingUpdate,
+  RollingUpdateFields,
+  ChangeWrite,
+} from '@muster/core/model/rolling-update';
 import { rollingUpdateOf, findBlockingFailure } from '@muster/core/status/failed-change';
 import { templateOf } from '@muster/core/unit-file/unit-name';
 import { copyKey, parseCopyKey } from '../hosts/copy-key.ts';

@@ -2,7 +2,11 @@ import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
 import { movesUnderWay } from '@muster/core/model/move';
 import type { ChangeFailure } from '@muster/core/model/rolling-update';
 import { maxUnavailableCount } from '@muster/core/options/availability';
-import { findBlockingFailure, availableLastHealthyVersion, isMarkedForRollback } from '@muster/core/status/failed-change';
+import {
+  findBlockingFailure,
+  availableLastHealthyVersion,
+  isMarkedForRollback,
+} from '@muster/core/status/failed-change';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
 import { copyKey } from '../hosts/copy-key.ts';
 import { conditionOn, hasClients, hasFailedOn } from '../hosts/unit-status.ts';

@@ -9,7 +9,11 @@ import { bumpRestartCounter, carryOverRerun } from '@muster/core/model/restart-c
 import type { RestartCounters } from '@muster/core/model/restart-counters';
 import type { Unit } from '@muster/core/model/unit';
 import { planEarlyDestroys } from '@muster/core/projects/early-destroys';
-import { dueUnitWrites, isDroppedByRevision, currentProjectRevision } from '@muster/core/projects/pending-writes';
+import {
+  dueUnitWrites,
+  isDroppedByRevision,
+  currentProjectRevision,
+} from '@muster/core/projects/pending-writes';
 import type { DueUnitWrite } from '@muster/core/projects/pending-writes';
 import { findUndeclaredPortHolders } from '@muster/core/projects/port-holders';
 import { pinsOfRenamedUnits } from '@muster/core/projects/renamed-units';
@@ -21,7 +25,12 @@ import { removalProgress, unitProgress } from '@muster/core/projects/unit-progre
 import { pinnedTagsIn } from '@muster/core/quadlet/pinned-images';
 import { groupBy } from '@muster/core/runtime/group-by';
 import { isServing } from '@muster/core/status/condition';
-import { isInUnfinishedChange, rollingUpdateOf, changeFailureOfFile, blockingFailure } from '@muster/core/status/failed-change';
+import {
+  isInUnfinishedChange,
+  rollingUpdateOf,
+  changeFailureOfFile,
+  blockingFailure,
+} from '@muster/core/status/failed-change';
 import { keptCopyBlocksDestroy, keptCopiesOf } from '@muster/core/status/kept-copies';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { templateOrName, templateOf } from '@muster/core/unit-file/unit-name';

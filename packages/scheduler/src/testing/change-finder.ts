@@ -1,4 +1,8 @@
-import type { ByUnitAndMachine, ChangedRecords, ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type {
+  ByUnitAndMachine,
+  ChangedRecords,
+  ClusterSnapshot,
+} from '@muster/core/interfaces/cluster-view';
 
 type Seen = Pick<
   ClusterSnapshot,

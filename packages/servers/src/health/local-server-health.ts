@@ -1,7 +1,11 @@
 import { readFile, statfs } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
-import type { EtcdMemberHealth, ExtraServerHealth, ServerHealth } from '@muster/core/recovery/server-health';
+import type {
+  EtcdMemberHealth,
+  ExtraServerHealth,
+  ServerHealth,
+} from '@muster/core/recovery/server-health';
 import type { Unsubscribe } from '@muster/core/runtime/clock';
 import { Listeners } from '@muster/core/runtime/listeners';
 import { version } from '@muster/core/runtime/version';

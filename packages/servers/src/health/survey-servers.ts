@@ -1,7 +1,11 @@
 import type { LocalEtcdReport } from '@muster/core/recovery/notice';
 import { serverInMaintenance } from '@muster/core/recovery/server-health';
 import type { ServerHealth } from '@muster/core/recovery/server-health';
-import type { SurveyedEtcdMember, SurveyedServer, ServerSurvey } from '@muster/core/recovery/servers';
+import type {
+  SurveyedEtcdMember,
+  SurveyedServer,
+  ServerSurvey,
+} from '@muster/core/recovery/servers';
 import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import type { EtcdAdmin } from '@muster/registry/members/etcd-admin';
 import type { PolledEtcdMember } from '@muster/registry/members/member-survey';

@@ -4,7 +4,10 @@ import type { ServerSurvey } from '@muster/core/recovery/servers';
 import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import { evaluateMaintenanceTurn, planEtcdMaintenance } from '@muster/core/status/maintenance-turn';
-import type { EtcdMaintenanceDecision, EtcdMaintenanceInput } from '@muster/core/status/maintenance-turn';
+import type {
+  EtcdMaintenanceDecision,
+  EtcdMaintenanceInput,
+} from '@muster/core/status/maintenance-turn';
 import type { EtcdAdmin } from '@muster/registry/members/etcd-admin';
 import type { MemberStatus } from '@muster/registry/members/etcd-maintenance';
 import type { Roster } from '@muster/registry/members/roster';

@@ -10,7 +10,11 @@ import { createApiClient } from '@muster/client/client';
 import type { Authorities } from '@muster/core/model/access';
 import { openEtcdAdmin } from '@muster/registry/members/etcd-admin';
 import { openRegistryOn } from '@muster/registry/registry';
-import { createAuthorities, storeClusterAuthorities, issueFirstServerCerts } from '@muster/trust/certificates';
+import {
+  createAuthorities,
+  storeClusterAuthorities,
+  issueFirstServerCerts,
+} from '@muster/trust/certificates';
 import { certificateExpiryOf } from '@muster/trust/validity';
 import { MemoryIdentityStore, silentLog } from '../../../registry/src/fake-registry.ts';
 import { realClock } from '../../../registry/src/store/real-clock.ts';

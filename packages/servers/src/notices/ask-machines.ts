@@ -8,7 +8,11 @@ import type { TlsMaterial } from '@muster/control/common/peers';
 import { generationFromSerial } from '@muster/core/model/access';
 import type { MachineRole } from '@muster/core/model/access';
 import { restoreNoticeOutcomes } from '@muster/core/recovery/notice';
-import type { RestoreNoticeOutcome, SignedRestoreNotice, LocalEtcdReport } from '@muster/core/recovery/notice';
+import type {
+  RestoreNoticeOutcome,
+  SignedRestoreNotice,
+  LocalEtcdReport,
+} from '@muster/core/recovery/notice';
 import { forEachLimited } from '@muster/core/runtime/concurrency';
 import { linkSignals } from '@muster/core/runtime/signals';
 import { parseRecord } from '@muster/core/text/json-fields';

@@ -1,7 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { EtcdIdentityRecord } from '@muster/core/interfaces/local-state';
 import { isSameRestore, evaluateRestoreNotice } from '@muster/core/recovery/notice';
-import type { NoticeReceiverState, RestoreNoticeOutcome, EtcdAvailability } from '@muster/core/recovery/notice';
+import type {
+  NoticeReceiverState,
+  RestoreNoticeOutcome,
+  EtcdAvailability,
+} from '@muster/core/recovery/notice';
 import { Mutex } from '@muster/core/runtime/concurrency';
 import { readMembership } from '@muster/host/config/membership';
 import { writeMembership } from '@muster/host/state-files/membership-file';

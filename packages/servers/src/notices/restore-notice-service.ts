@@ -1,6 +1,12 @@
 import type { LocalEtcdStatusApi } from '@muster/control/common/context';
 import type { IdentityView } from '@muster/core/interfaces/access';
-import type { EtcdLogPosition, RestoreNoticeOutcome, SignedRestoreNotice, LocalEtcdReport, EtcdAvailability } from '@muster/core/recovery/notice';
+import type {
+  EtcdLogPosition,
+  RestoreNoticeOutcome,
+  SignedRestoreNotice,
+  LocalEtcdReport,
+  EtcdAvailability,
+} from '@muster/core/recovery/notice';
 import { InvalidInputError } from '@muster/core/runtime/errors';
 import { warnOnce } from '@muster/core/runtime/log';
 import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';

@@ -1,4 +1,11 @@
-import type { UnitFileWriteResult, JobEnd, LoadedUnit, InvocationTimes, InvocationResult, Systemd } from '@muster/core/interfaces/systemd';
+import type {
+  UnitFileWriteResult,
+  JobEnd,
+  LoadedUnit,
+  InvocationTimes,
+  InvocationResult,
+  Systemd,
+} from '@muster/core/interfaces/systemd';
 import type { JobRunMark } from '@muster/core/model/job-run';
 import type { LeaseDeadlines } from '@muster/core/model/lease-term';
 import type { Revision } from '@muster/core/model/unit';

@@ -1,7 +1,11 @@
 import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { readConfinedMark } from '@muster/core/confinement/mark';
-import { hasProjectPrefix, projectNamePrefix, projectServiceName } from '@muster/core/confinement/ownership';
+import {
+  hasProjectPrefix,
+  projectNamePrefix,
+  projectServiceName,
+} from '@muster/core/confinement/ownership';
 import { unitOwnedDirectories } from '@muster/core/confinement/sandbox';
 import { tryParseUnitFile } from '@muster/core/unit-file/parser';
 import { templateOrName } from '@muster/core/unit-file/unit-name';

@@ -1,7 +1,11 @@
 import { createHash } from 'node:crypto';
 import { mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { CheckpointStore, InvocationNote, UnitCheckpoint } from '@muster/core/interfaces/local-state';
+import type {
+  CheckpointStore,
+  InvocationNote,
+  UnitCheckpoint,
+} from '@muster/core/interfaces/local-state';
 import { parseCheckState, parseCrashRecord } from '@muster/core/model/check-state';
 import { succeeds } from '@muster/core/runtime/errors';
 import type { Log } from '@muster/core/runtime/log';

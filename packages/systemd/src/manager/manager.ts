@@ -1,5 +1,12 @@
 import { join } from 'node:path';
-import type { UnitFileWriteResult, JobEnd, LoadedUnit, InvocationTimes, Systemd, InvocationResult } from '@muster/core/interfaces/systemd';
+import type {
+  UnitFileWriteResult,
+  JobEnd,
+  LoadedUnit,
+  InvocationTimes,
+  Systemd,
+  InvocationResult,
+} from '@muster/core/interfaces/systemd';
 import type { JobRunMark } from '@muster/core/model/job-run';
 import type { LeaseDeadlines } from '@muster/core/model/lease-term';
 import type { Revision } from '@muster/core/model/unit';

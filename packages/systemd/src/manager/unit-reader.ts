@@ -1,4 +1,8 @@
-import type { LoadedUnit, InvocationTimes, InvocationResult } from '@muster/core/interfaces/systemd';
+import type {
+  LoadedUnit,
+  InvocationTimes,
+  InvocationResult,
+} from '@muster/core/interfaces/systemd';
 import { SystemdRefusedError } from '@muster/core/runtime/errors';
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';

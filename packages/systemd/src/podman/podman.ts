@@ -1,7 +1,13 @@
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
 import { bundleImageRepository } from '@muster/core/files/bundle-mounts';
-import type { ContainerRuntime, ImageDescription, ImageInspector, ImageQuery, QuadletSource } from '@muster/core/interfaces/containers';
+import type {
+  ContainerRuntime,
+  ImageDescription,
+  ImageInspector,
+  ImageQuery,
+  QuadletSource,
+} from '@muster/core/interfaces/containers';
 import type { RunningContainer } from '@muster/core/model/unit-state';
 import { quadletGeneratorPaths } from '@muster/core/quadlet/generator';
 import { neededImages } from '@muster/core/quadlet/images';

@@ -1,7 +1,12 @@
 import { existsSync } from 'node:fs';
 import { mkdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { InstallScope, PackageChange, PackageReport, PackageUpdates } from '@muster/core/model/package-updates';
+import type {
+  InstallScope,
+  PackageChange,
+  PackageReport,
+  PackageUpdates,
+} from '@muster/core/model/package-updates';
 import type { Environment } from '@muster/host/config/config-sources';
 import { readFileIfPresent } from '@muster/host/state-files/atomic-file';
 import { runProgram } from '@muster/systemd/programs/run-program';

@@ -16,7 +16,11 @@ import { openRegistryOn } from '@muster/registry/registry';
 import { packagedEtcd } from '@muster/registry/testing/etcd';
 import { LocalEtcd } from '@muster/servers/members/local-etcd';
 import { ensureMachineKey, saveCertificates } from '@muster/servers/members/own-certificates';
-import { createAuthorities, firstServerIdentity, issueCertificates } from '@muster/trust/certificates';
+import {
+  createAuthorities,
+  firstServerIdentity,
+  issueCertificates,
+} from '@muster/trust/certificates';
 import { publicKeyOf } from '@muster/trust/keys';
 import { etcdUserOf } from '@muster/trust/names';
 import type { Endings } from './endings.ts';

@@ -5,7 +5,11 @@ import type { Log } from '@muster/core/runtime/log';
 import { MemoryBundleStore } from '@muster/files/store/memory-bundle-store';
 import { serviceUrl } from '@muster/host/config/membership';
 import { EtcdStore } from '@muster/registry/etcd/etcd-store';
-import { MemoryAssignmentStore, MemoryIdentityStore, MemoryLeaseStore } from '@muster/registry/fake-registry';
+import {
+  MemoryAssignmentStore,
+  MemoryIdentityStore,
+  MemoryLeaseStore,
+} from '@muster/registry/fake-registry';
 import type { MachineSelfReport } from '@muster/registry/presence/presence-record';
 import { openRegistryOn } from '@muster/registry/registry';
 import type { Registry } from '@muster/registry/registry';

@@ -1,7 +1,11 @@
 import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import { MemoryAssignmentStore, MemoryIdentityStore, MemoryLeaseStore } from '@muster/registry/fake-registry';
+import {
+  MemoryAssignmentStore,
+  MemoryIdentityStore,
+  MemoryLeaseStore,
+} from '@muster/registry/fake-registry';
 import { MemoryStore } from '@muster/registry/memory/memory-store';
 import { openRegistryOn } from '@muster/registry/registry';
 import type { Store } from '@muster/registry/store/store';

@@ -3,7 +3,14 @@ import { renderRollout } from '@muster/control/projects/render-projects';
 import { planUnits } from '@muster/control/units/explain-units';
 import { writeUnits } from '@muster/control/units/write-units';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
-import type { ProjectAppliedBody, ProjectPlanBody, ProjectApplyRequest, RolloutBody, UnitWriteRequest, UnitsDryRunBody } from '@muster/protocol/bodies';
+import type {
+  ProjectAppliedBody,
+  ProjectPlanBody,
+  ProjectApplyRequest,
+  RolloutBody,
+  UnitWriteRequest,
+  UnitsDryRunBody,
+} from '@muster/protocol/bodies';
 import { createExplainer } from '@muster/scheduler/explain/explainer';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 

@@ -2,7 +2,14 @@ import type { Revision } from '@muster/core/model/unit';
 import type { VirtualClock } from '@muster/core/testing/virtual-clock';
 import type { MemberConnection } from '@muster/registry/store/member-choice';
 import { MemberUnavailableError } from '@muster/registry/store/store';
-import type { Store, Txn, TxnResult, Watch, WatchListener, WatchRange } from '@muster/registry/store/store';
+import type {
+  Store,
+  Txn,
+  TxnResult,
+  Watch,
+  WatchListener,
+  WatchRange,
+} from '@muster/registry/store/store';
 import type { Network } from './network.ts';
 import type { SimProcess } from './process.ts';
 import type { Route } from './route.ts';

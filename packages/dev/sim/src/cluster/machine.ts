@@ -5,7 +5,11 @@ import type { Prober } from '@muster/core/interfaces/prober';
 import type { Metadata } from '@muster/core/model/machine';
 import type { Log } from '@muster/core/runtime/log';
 import type { VirtualClock } from '@muster/core/testing/virtual-clock';
-import { MemoryAssignmentStore, MemoryIdentityStore, MemoryLeaseStore } from '@muster/registry/fake-registry';
+import {
+  MemoryAssignmentStore,
+  MemoryIdentityStore,
+  MemoryLeaseStore,
+} from '@muster/registry/fake-registry';
 import type { MemoryStore } from '@muster/registry/memory/memory-store';
 import { openRegistryOn } from '@muster/registry/registry';
 import type { Registry } from '@muster/registry/registry';

@@ -1,4 +1,8 @@
-import type { LeaderCampaign, Leadership, PlacementChange } from '@muster/core/interfaces/leadership';
+import type {
+  LeaderCampaign,
+  Leadership,
+  PlacementChange,
+} from '@muster/core/interfaces/leadership';
 import type { Maintenance } from '@muster/core/model/maintenance';
 import type { PackageUpdates } from '@muster/core/model/package-updates';
 

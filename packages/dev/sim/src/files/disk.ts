@@ -3,7 +3,10 @@ import type { BundleStore, ServedBundles } from '@muster/core/interfaces/bundle-
 import type { CachedAssignments } from '@muster/core/interfaces/local-state';
 import type { Digest } from '@muster/core/model/bundle';
 import { MemoryBundleStore } from '@muster/files/store/memory-bundle-store';
-import type { BundleTimestampsByDigest, MachineBundlesOptions } from '@muster/provision/files/bundle-parts';
+import type {
+  BundleTimestampsByDigest,
+  MachineBundlesOptions,
+} from '@muster/provision/files/bundle-parts';
 import { assignedBundles, bundleDigestsInText } from '@muster/provision/files/bundles-in-use';
 import { LocalBundleManager } from '@muster/provision/files/machine-bundles';
 import { factsOf } from '../in-memory/musterd.ts';

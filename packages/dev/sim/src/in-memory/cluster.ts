@@ -4,7 +4,13 @@ import type { DesiredState, Unit } from '@muster/core/model/unit';
 import type { UnitState } from '@muster/core/model/unit-state';
 import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import { MemoryAssignmentStore, MemoryKeptFiles, MemoryIdentityStore, MemoryLeaseStore, openFakeRegistry } from '@muster/registry/fake-registry';
+import {
+  MemoryAssignmentStore,
+  MemoryKeptFiles,
+  MemoryIdentityStore,
+  MemoryLeaseStore,
+  openFakeRegistry,
+} from '@muster/registry/fake-registry';
 import { MemoryStore } from '@muster/registry/memory/memory-store';
 import type { Registry } from '@muster/registry/registry';
 import { eventKey } from '@muster/registry/store/store';

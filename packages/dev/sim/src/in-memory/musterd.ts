@@ -12,7 +12,11 @@ import type { ProxyConfigUpdater } from '@muster/agent/prepare/proxy';
 import type { BundleProvider, BundleMountHost } from '@muster/core/interfaces/bundle-store';
 import type { ContainerRuntime } from '@muster/core/interfaces/containers';
 import type { LeaderCampaign } from '@muster/core/interfaces/leadership';
-import type { AssignmentDiskStore, LeaseDiskStore, CheckpointStore } from '@muster/core/interfaces/local-state';
+import type {
+  AssignmentDiskStore,
+  LeaseDiskStore,
+  CheckpointStore,
+} from '@muster/core/interfaces/local-state';
 import type { Prober } from '@muster/core/interfaces/prober';
 import type { Systemd } from '@muster/core/interfaces/systemd';
 import type { NumberMapStore } from '@muster/core/interfaces/unit-ports';
@@ -25,7 +29,10 @@ import { MemoryKeptFiles } from '@muster/registry/fake-registry';
 import type { MachineSelfReport } from '@muster/registry/presence/presence-record';
 import type { Registry } from '@muster/registry/registry';
 import { Scheduler } from '@muster/scheduler/leader/scheduler';
-import type { SchedulerObserver, SchedulerOptions } from '@muster/scheduler/leader/scheduler-options';
+import type {
+  SchedulerObserver,
+  SchedulerOptions,
+} from '@muster/scheduler/leader/scheduler-options';
 
 /** The default of `machine.ttl`. */
 const ttlSeconds = 8;

@@ -1,7 +1,11 @@
 import { createHash } from 'node:crypto';
 import { existsSync, lstatSync, readFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
-import { compareByCodeUnit, hasUnitType, musterYamlFileName } from '@muster/project-files/directory/file-names';
+import {
+  compareByCodeUnit,
+  hasUnitType,
+  musterYamlFileName,
+} from '@muster/project-files/directory/file-names';
 import { listIgnoredByGit } from '@muster/project-files/directory/read-commit';
 import type { ScannedEntry, ScannedFiles } from '../environments/environment-problems.ts';
 import { isEnvFile } from '@muster/files/sources/content-checks';

@@ -1,4 +1,7 @@
-import { environmentNamePattern, environmentNameRule } from '@muster/project-files/directory/parse-settings';
+import {
+  environmentNamePattern,
+  environmentNameRule,
+} from '@muster/project-files/directory/parse-settings';
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
 import { collectRepeatedOption } from '@muster/cli-base/args/option-values';

@@ -10,7 +10,12 @@ import type { DirectoryUnit } from '@muster/project-files/directory/read-directo
 import type { Environment } from '@muster/project-files/environments/environment';
 import { isNamedAfterPath } from '@muster/project-files/environments/read-production';
 import { optionKey, unitListOption } from '@muster/project-files/environments/rename-option';
-import { effectiveOptions, expandUnitSpecifiers, fixedPortsOf, hostPathsOf } from '@muster/project-files/environments/unit-resources';
+import {
+  effectiveOptions,
+  expandUnitSpecifiers,
+  fixedPortsOf,
+  hostPathsOf,
+} from '@muster/project-files/environments/unit-resources';
 import { isInLibrary } from '@muster/files/sources/content-checks';
 import type { XFilesDigestWriter } from '../files/files-resolver.ts';
 import { displayPath } from '../files/local-bundle.ts';

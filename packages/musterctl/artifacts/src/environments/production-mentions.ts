@@ -1,6 +1,9 @@
 import { withDefaultSuffix, templateOrName } from '@muster/core/unit-file/unit-name';
 import type { Environment } from '@muster/project-files/environments/environment';
-import { qualifiedName, renameManagedPaths } from '@muster/project-files/environments/rename-option';
+import {
+  qualifiedName,
+  renameManagedPaths,
+} from '@muster/project-files/environments/rename-option';
 
 /** A place in a text that leads to production. */
 interface Mention {

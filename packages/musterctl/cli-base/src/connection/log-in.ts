@@ -1,6 +1,11 @@
 import path from 'node:path';
 import { UnreachableError } from '@muster/client/endpoint';
-import { findServerAcceptingCertificate, joinCluster, urlOfAddress, WrongClusterError } from '@muster/client/join-cluster';
+import {
+  findServerAcceptingCertificate,
+  joinCluster,
+  urlOfAddress,
+  WrongClusterError,
+} from '@muster/client/join-cluster';
 import type { ServerRoute } from '@muster/client/join-cluster';
 import { escapeControls } from '@muster/core/text/printable';
 import { createKey } from '@muster/trust/keys';

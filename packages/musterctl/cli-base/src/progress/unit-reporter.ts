@@ -1,4 +1,8 @@
-import type { UnitWriteResultBody, WaitProgressLine, AwaitedUnitState } from '@muster/protocol/bodies';
+import type {
+  UnitWriteResultBody,
+  WaitProgressLine,
+  AwaitedUnitState,
+} from '@muster/protocol/bodies';
 import { machineLabel, withHostNames } from '../output/machine-label.ts';
 import type { Terminal } from '../output/terminal.ts';
 

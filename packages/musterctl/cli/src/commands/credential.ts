@@ -1,7 +1,11 @@
 import type { Command } from 'commander';
 import { credentialNameProblem } from '@muster/core/model/credential';
 import { escapeControls } from '@muster/core/text/printable';
-import type { CredentialListBody, CredentialRestartsBody, CredentialWrittenBody } from '@muster/protocol/bodies';
+import type {
+  CredentialListBody,
+  CredentialRestartsBody,
+  CredentialWrittenBody,
+} from '@muster/protocol/bodies';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { readSecret } from '@muster/cli-base/args/read-secret';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';

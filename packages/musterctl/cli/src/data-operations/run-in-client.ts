@@ -1,7 +1,12 @@
 import type { DataOperationState } from '@muster/core/model/data-operation';
 import { escapeControls } from '@muster/core/text/printable';
 import { clientHelperFile, clientHelperName } from '@muster/data/operations/helper-units';
-import type { DataCluster, DataOperationHost, DataScript, DataSteps } from '@muster/data/operations/host';
+import type {
+  DataCluster,
+  DataOperationHost,
+  DataScript,
+  DataSteps,
+} from '@muster/data/operations/host';
 import { DataMove } from '@muster/data/operations/move';
 import { DataRestore } from '@muster/data/operations/restore';
 import { inheritedState, initialState } from '@muster/data/operations/state';

@@ -1,5 +1,19 @@
-import { isCertificateExpiring, isDatabaseFull, isDiskLow } from '@muster/core/recovery/server-health';
-import { forgottenServerProblem, isLocalEtcdStopped, isMemberDownOrCutOff, lacksMajority, lostAddressRemedy, noMajorityEffects, noMajoritySteps, stoppedMemberRemedy, describeQuorum } from '@muster/core/recovery/servers';
+import {
+  isCertificateExpiring,
+  isDatabaseFull,
+  isDiskLow,
+} from '@muster/core/recovery/server-health';
+import {
+  forgottenServerProblem,
+  isLocalEtcdStopped,
+  isMemberDownOrCutOff,
+  lacksMajority,
+  lostAddressRemedy,
+  noMajorityEffects,
+  noMajoritySteps,
+  stoppedMemberRemedy,
+  describeQuorum,
+} from '@muster/core/recovery/servers';
 import { escapeControls } from '@muster/core/text/printable';
 import { formatBytes } from '@muster/core/text/quantities';
 import type { ServersBody } from '@muster/protocol/bodies';

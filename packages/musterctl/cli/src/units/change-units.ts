@@ -1,7 +1,11 @@
 import { ApiError } from '@muster/client/api-error';
 import type { ApiClient } from '@muster/client/client';
 import { parseUnitName } from '@muster/core/unit-file/unit-name';
-import type { UnitWriteRequest, UnitWriteResultBody, AwaitedUnitState } from '@muster/protocol/bodies';
+import type {
+  UnitWriteRequest,
+  UnitWriteResultBody,
+  AwaitedUnitState,
+} from '@muster/protocol/bodies';
 import {
   alreadyReportedError,
   exitStatus,

@@ -2,7 +2,11 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { quadletGeneratorInput, quadletGeneratorPaths, quadletGeneratorError } from '@muster/core/quadlet/generator';
+import {
+  quadletGeneratorInput,
+  quadletGeneratorPaths,
+  quadletGeneratorError,
+} from '@muster/core/quadlet/generator';
 import { mayBeQuadlet } from '@muster/core/quadlet/stored-text';
 import { parseUnitFile } from '@muster/core/unit-file/parser';
 

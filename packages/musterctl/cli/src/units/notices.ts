@@ -1,6 +1,10 @@
 import { escapeControls } from '@muster/core/text/printable';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
-import type { FailedChangeBody, StickyPinsBody, UnitWriteResultBody } from '@muster/protocol/bodies';
+import type {
+  FailedChangeBody,
+  StickyPinsBody,
+  UnitWriteResultBody,
+} from '@muster/protocol/bodies';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { foldInstanceNames, groupInOrder, shortNameList } from '@muster/cli-base/output/fold-names';
 

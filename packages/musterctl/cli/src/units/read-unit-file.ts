@@ -5,7 +5,11 @@ import { quadletTypeOf } from '@muster/core/quadlet/file-names';
 import { embeddedQuadletOptions, mayBeQuadlet } from '@muster/core/quadlet/stored-text';
 import { TextEncodingError, tryOrNull, UnitFileSyntaxError } from '@muster/core/runtime/errors';
 import { decodeText } from '@muster/core/text/decode-text';
-import { optionsWithLineNumbers, parseUnitFileOrError, serializeUnitFile } from '@muster/core/unit-file/parser';
+import {
+  optionsWithLineNumbers,
+  parseUnitFileOrError,
+  serializeUnitFile,
+} from '@muster/core/unit-file/parser';
 import type { UnitFile } from '@muster/core/unit-file/parser';
 import { quadletPlaceholderOptions } from '@muster/project-files/directory/quadlet-files';
 import { describeFsError } from '@muster/project-files/disk/file-problem';

@@ -3,7 +3,11 @@ import type { ApiClient } from '@muster/client/client';
 import { bundlesNamedIn } from '@muster/core/files/bundle-lines';
 import { tryOrNull } from '@muster/core/runtime/errors';
 import { decodeText } from '@muster/core/text/decode-text';
-import { optionsWithLineNumbers, serializeUnitFile, tryParseUnitFile } from '@muster/core/unit-file/parser';
+import {
+  optionsWithLineNumbers,
+  serializeUnitFile,
+  tryParseUnitFile,
+} from '@muster/core/unit-file/parser';
 import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import { isUnitGlob } from '@muster/project-files/directory/file-names';
 import { locationOfMergedLine } from '@muster/project-files/directory/merge-options';

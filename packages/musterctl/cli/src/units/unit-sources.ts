@@ -1,11 +1,19 @@
 import { existsSync, statSync } from 'node:fs';
 import type { Stats } from 'node:fs';
 import path from 'node:path';
-import { quadletFileName, quadletUnitTypes, unsupportedQuadletReason } from '@muster/core/quadlet/file-names';
+import {
+  quadletFileName,
+  quadletUnitTypes,
+  unsupportedQuadletReason,
+} from '@muster/core/quadlet/file-names';
 import { parseUnitName, templateOf } from '@muster/core/unit-file/unit-name';
 import type { BuildSettings, ImageSettings } from '@muster/project-files/directory/build-settings';
 import { diskFileReader } from '@muster/project-files/directory/disk-tree';
-import { hasUnitType, unitFileNameOf, unitNameOf } from '@muster/project-files/directory/file-names';
+import {
+  hasUnitType,
+  unitFileNameOf,
+  unitNameOf,
+} from '@muster/project-files/directory/file-names';
 import type { DirectoryProblem } from '@muster/project-files/directory/problems';
 import { isVolumeOrNetwork } from '@muster/project-files/directory/quadlet-files';
 import { inspectUnitDirectories } from '@muster/project-files/directory/read-directory';

@@ -1,5 +1,9 @@
 import type { ApiClient } from '@muster/client/client';
-import { atomicUndoRefusal, planAtomicUndo, reversedChanges } from '@muster/core/projects/atomic-undo';
+import {
+  atomicUndoRefusal,
+  planAtomicUndo,
+  reversedChanges,
+} from '@muster/core/projects/atomic-undo';
 import type { AtomicRevision } from '@muster/core/projects/atomic-undo';
 import type { ProjectApplyRequest, RolloutBody } from '@muster/protocol/bodies';
 import { shortNameList } from '@muster/cli-base/output/fold-names';

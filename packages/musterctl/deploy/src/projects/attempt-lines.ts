@@ -1,7 +1,13 @@
 import type { ApiClient } from '@muster/client/client';
 import { describeAttempt } from '@muster/core/status/follow-phrase';
 import { escapeControls } from '@muster/core/text/printable';
-import type { AttemptBody, AttemptLogBody, ClusterProblemsBody, ProjectsBody, RolloutBody } from '@muster/protocol/bodies';
+import type {
+  AttemptBody,
+  AttemptLogBody,
+  ClusterProblemsBody,
+  ProjectsBody,
+  RolloutBody,
+} from '@muster/protocol/bodies';
 
 type Problem = ClusterProblemsBody['causes'][number];
 

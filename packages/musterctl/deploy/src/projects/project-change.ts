@@ -4,12 +4,19 @@ import { dockerfileSourceOf } from '@muster/core/quadlet/images';
 import { templateOf } from '@muster/core/unit-file/unit-name';
 import { findComposeLayers } from '@muster/project-files/compose/find-layers';
 import type { ComposeClusterFacts } from '@muster/project-files/compose/load-project';
-import type { BuilderSettings, BuildSettings, ImageSettings } from '@muster/project-files/directory/build-settings';
+import type {
+  BuilderSettings,
+  BuildSettings,
+  ImageSettings,
+} from '@muster/project-files/directory/build-settings';
 import { diskFileReader } from '@muster/project-files/directory/disk-tree';
 import type { FileSystemReader } from '@muster/project-files/directory/file-tree';
 import { locationOfMergedLine } from '@muster/project-files/directory/merge-options';
 import { DirectoryError } from '@muster/project-files/directory/problems';
-import { markDirtyIfSourcesChanged, readCheckedOutCommit } from '@muster/project-files/directory/read-commit';
+import {
+  markDirtyIfSourcesChanged,
+  readCheckedOutCommit,
+} from '@muster/project-files/directory/read-commit';
 import { readUnitDirectories } from '@muster/project-files/directory/read-directory';
 import type { DirectoryUnit } from '@muster/project-files/directory/read-directory';
 import { ignoredSubdirectoryWarnings } from '@muster/project-files/directory/subdirectory-hint';

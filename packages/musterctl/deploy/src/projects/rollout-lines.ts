@@ -1,6 +1,11 @@
 import { describeFollowedSource } from '@muster/core/status/follow-phrase';
 import { escapeControls } from '@muster/core/text/printable';
-import type { FollowStatusBody, ProjectsBody, ProjectRevisionsBody, RolloutBody } from '@muster/protocol/bodies';
+import type {
+  FollowStatusBody,
+  ProjectsBody,
+  ProjectRevisionsBody,
+  RolloutBody,
+} from '@muster/protocol/bodies';
 import { groupInOrder, shortNameList } from '@muster/cli-base/output/fold-names';
 import { labelAndEscape } from '@muster/cli-base/output/machine-label';
 import { shorten } from '@muster/cli-base/output/plain-text';

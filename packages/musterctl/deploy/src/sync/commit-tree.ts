@@ -1,7 +1,11 @@
 import { posix } from 'node:path';
 import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { formatBytes } from '@muster/core/text/quantities';
-import type { DirectoryEntry, FileSystemReader, LinkTarget } from '@muster/project-files/directory/file-tree';
+import type {
+  DirectoryEntry,
+  FileSystemReader,
+  LinkTarget,
+} from '@muster/project-files/directory/file-tree';
 import type { Git } from './git.ts';
 
 export interface GitTreeEntry {

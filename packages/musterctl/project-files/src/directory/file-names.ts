@@ -1,7 +1,12 @@
 import path from 'node:path';
 import { quadletUnitName } from '@muster/core/quadlet/file-names';
 import { closestWordWithin } from '@muster/core/text/suggestions';
-import { isUnitType, parseUnitName, unitTypes, withDefaultSuffix } from '@muster/core/unit-file/unit-name';
+import {
+  isUnitType,
+  parseUnitName,
+  unitTypes,
+  withDefaultSuffix,
+} from '@muster/core/unit-file/unit-name';
 
 export const musterYamlFileName = 'muster.yaml';
 

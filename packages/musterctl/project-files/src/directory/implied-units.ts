@@ -1,5 +1,9 @@
 import { unusedJobWarning } from '@muster/core/projects/start-advice';
-import { impliedDependencyLines, missingStartedInstances, projectDependencyWarnings } from '@muster/core/projects/unit-dependencies';
+import {
+  impliedDependencyLines,
+  missingStartedInstances,
+  projectDependencyWarnings,
+} from '@muster/core/projects/unit-dependencies';
 import { serializeUnitFile } from '@muster/core/unit-file/parser';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
 import { impliedMachineOfAdder } from './keep-together.ts';

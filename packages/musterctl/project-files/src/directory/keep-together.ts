@@ -1,5 +1,9 @@
 import type { CompanionUnit } from '@muster/core/options/companions';
-import { hasPlacementOption, impliedMachineOf, togetherTargetName } from '@muster/core/options/implied-placement';
+import {
+  hasPlacementOption,
+  impliedMachineOf,
+  togetherTargetName,
+} from '@muster/core/options/implied-placement';
 import { isNamedByMachineOf } from '@muster/core/options/machine-of';
 import { readUnitListOption } from '@muster/core/options/option-values';
 import { parseRequirements } from '@muster/core/options/requirements';

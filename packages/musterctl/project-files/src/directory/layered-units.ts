@@ -2,7 +2,12 @@ import { quadletTypeOf } from '@muster/core/quadlet/file-names';
 import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { closestWordWithin } from '@muster/core/text/suggestions';
 import { maxUnitsPerRequest } from '@muster/core/unit-file/size-limits';
-import { isUnitType, parseUnitName, templateOf, templateOrName } from '@muster/core/unit-file/unit-name';
+import {
+  isUnitType,
+  parseUnitName,
+  templateOf,
+  templateOrName,
+} from '@muster/core/unit-file/unit-name';
 import {
   compareByCodeUnit,
   fullUnitName,

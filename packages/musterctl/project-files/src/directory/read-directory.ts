@@ -4,10 +4,22 @@ import { withCanonicalSpelling } from '@muster/core/options/spelling';
 import { quadletUnitName } from '@muster/core/quadlet/file-names';
 import { embeddedQuadletOptions, quadletTypeIn } from '@muster/core/quadlet/stored-text';
 import { UnitFileSyntaxError } from '@muster/core/runtime/errors';
-import { isSystemdTrue, lastOption, optionsWithLineNumbers, optionValues, serializeUnitFile } from '@muster/core/unit-file/parser';
+import {
+  isSystemdTrue,
+  lastOption,
+  optionsWithLineNumbers,
+  optionValues,
+  serializeUnitFile,
+} from '@muster/core/unit-file/parser';
 import type { UnitFile, UnitOption } from '@muster/core/unit-file/parser';
 import { OptionSizeLimiter } from '@muster/core/unit-file/size-limits';
-import { checkUnitName, expandSpecifiers, parseUnitName, templateOf, templateOrName } from '@muster/core/unit-file/unit-name';
+import {
+  checkUnitName,
+  expandSpecifiers,
+  parseUnitName,
+  templateOf,
+  templateOrName,
+} from '@muster/core/unit-file/unit-name';
 import type { BuildSettings, ImageSettings } from './build-settings.ts';
 import { withDependencyLinks } from './dependency-links.ts';
 import { diskFileReader } from './disk-tree.ts';

@@ -1,4 +1,8 @@
-import { enclosingSlices, requiredMounts, unitsThatEnable } from '@muster/core/options/dependencies';
+import {
+  enclosingSlices,
+  requiredMounts,
+  unitsThatEnable,
+} from '@muster/core/options/dependencies';
 import { quadletUnitName } from '@muster/core/quadlet/file-names';
 import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { lastOption, parseSystemdBoolean } from '@muster/core/unit-file/parser';

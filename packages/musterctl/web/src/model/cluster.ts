@@ -1,4 +1,15 @@
-import type { ClusterProblemsBody, ClusterBody, DrainProgressBody, FailedChangesBody, MachineBody, ProjectsBody, UnitStatesBody, UnitBody, UnitStateBody, OsUpdatesBody } from '@muster/protocol/bodies';
+import type {
+  ClusterProblemsBody,
+  ClusterBody,
+  DrainProgressBody,
+  FailedChangesBody,
+  MachineBody,
+  ProjectsBody,
+  UnitStatesBody,
+  UnitBody,
+  UnitStateBody,
+  OsUpdatesBody,
+} from '@muster/protocol/bodies';
 import { evaluateCopyStatus, worseStatus } from './status.ts';
 import type { DisplayStatus } from './status.ts';
 import { naturalOrder } from './text.ts';

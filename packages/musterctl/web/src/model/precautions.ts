@@ -1,5 +1,10 @@
 import { shortList } from '@muster/core/text/first-few';
-import type { AlertSettingsBody, BackupStorageBody, EncryptionBody, FirewallBody } from '@muster/protocol/bodies';
+import type {
+  AlertSettingsBody,
+  BackupStorageBody,
+  EncryptionBody,
+  FirewallBody,
+} from '@muster/protocol/bodies';
 import { formatAgo, joinWithDots, pluralize } from './text.ts';
 
 /* This file describes how the cluster is set up. Only musterd's problems say whether that works. */

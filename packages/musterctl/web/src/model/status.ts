@@ -1,6 +1,10 @@
 import { keptCopyNote } from '@muster/core/recovery/restore';
 import type { Condition } from '@muster/core/status/condition';
-import { healthCheckNote, explainFailure, needsAttention } from '@muster/core/status/failure-phrases';
+import {
+  healthCheckNote,
+  explainFailure,
+  needsAttention,
+} from '@muster/core/status/failure-phrases';
 import type { RoutesBody, UnitStateBody } from '@muster/protocol/bodies';
 
 /** The display statuses, worst first. `pending` means that no machine can take the unit. */

@@ -1,5 +1,9 @@
 import { useState } from 'preact/hooks';
-import type { ProjectAppliedBody, ProjectPlanBody, ProjectRevisionsBody } from '@muster/protocol/bodies';
+import type {
+  ProjectAppliedBody,
+  ProjectPlanBody,
+  ProjectRevisionsBody,
+} from '@muster/protocol/bodies';
 import { messageOf, requestJson } from '../live/requests.ts';
 import { revisionSource } from '../model/project.ts';
 import type { Project } from '../model/project.ts';

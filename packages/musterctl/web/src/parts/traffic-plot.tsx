@@ -1,5 +1,9 @@
 import { describeTraffic, formatTraffic, sumTrafficByMinute } from '@muster/core/model/traffic';
-import type { CredentialListBody, ProjectRevisionsBody, TrafficBody } from '@muster/protocol/bodies';
+import type {
+  CredentialListBody,
+  ProjectRevisionsBody,
+  TrafficBody,
+} from '@muster/protocol/bodies';
 import { minuteMs } from '../model/events.ts';
 import { chooseLabels, roundUpScale } from '../model/plots.ts';
 import type { Project } from '../model/project.ts';

@@ -7,7 +7,12 @@ import { hostInEnvironment } from '@muster/core/model/route';
 import { groupBy } from '@muster/core/runtime/group-by';
 import { shortList } from '@muster/core/text/first-few';
 import { escapeControls } from '@muster/core/text/printable';
-import { formatBytes, canonicalSize, parseByteAmount, parseMilliCpus } from '@muster/core/text/quantities';
+import {
+  formatBytes,
+  canonicalSize,
+  parseByteAmount,
+  parseMilliCpus,
+} from '@muster/core/text/quantities';
 import type { ProjectLimitsBody, LimitsRequest, LimitsWrittenBody } from '@muster/protocol/bodies';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { parseCount } from '@muster/cli-base/args/option-values';

@@ -217,8 +217,10 @@ async function confinementCheck(
   sources: readonly VerifiedSource[],
 ): Promise<Check> {
   if (project === null) throw missingProject();
-  const { confinementWarnings, confineUnit } = await import('@muster/core/confinement/confine-unit');
-  const { defaultDenyAddresses, unprivilegedPorts } = await import('@muster/core/confinement/sandbox');
+  const { confinementWarnings, confineUnit } =
+    await import('@muster/core/confinement/confine-unit');
+  const { defaultDenyAddresses, unprivilegedPorts } =
+    await import('@muster/core/confinement/sandbox');
   const limits = {
     project,
     ports: [unprivilegedPorts],
