@@ -89,7 +89,7 @@ export const allowedImports: Readonly<Record<string, AllowedImports>> = {
     libraries: 'commander yaml',
   },
   artifacts: {
-    packages: `${core} builds cli-base client files files/sources project-files ${protocol}`,
+    packages: `${core} builds cli-base client files files/sources project-files project-files/compose/read-compose ${protocol}`,
     libraries: 'commander diff',
   },
   'new-project': {

@@ -95,7 +95,7 @@ function labelsOf(exposed: string, name: string): string {
   const sample = new RegExp(`^${name}(?:_bucket|_sum|_count)?(?:\\{(.*)\\})? \\S+$`, 'm');
   const [line, labels = ''] = sample.exec(exposed) ?? [];
   if (line === undefined) throw new Error(`${name} has no sample:\n${exposed}`);
-  const names = [...labels.matchAll(/(\w+)="/g)].map(([, label]) => label);
+  const names = [...labels.matchAll(/(\w+)="/g)].map(([, label = '']) => label);
   return names
     .filter((label) => label !== 'le')
     .toSorted()

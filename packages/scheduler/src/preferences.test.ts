@@ -231,7 +231,7 @@ describe('AvoidUnits=', () => {
     instances(cluster, 5, 'AvoidUnits=%p@*.service');
     cluster.applyPlan();
     const places = Object.entries(cluster.where()).filter(([unit]) => unit.startsWith('web@'));
-    expect(places.map(([, [place]]) => place).sort()).toEqual(['m1', 'm2', 'm2', 'm3', 'm3']);
+    expect(places.map(([, [place = '']]) => place).sort()).toEqual(['m1', 'm2', 'm2', 'm3', 'm3']);
   });
 
   test('a unit that has left does not count any more', () => {

@@ -280,7 +280,7 @@ export class Fleetctl {
       ...(body === undefined ? {} : { 'content-type': 'application/json' }),
     };
     const sent = body === undefined ? { headers } : { headers, body };
-    const url = `${baseUrl}${path}?${query}`;
+    const url = `${baseUrl}${path}?${query.toString()}`;
     const answer = await requestAt(this.#options.socketPath, method, url, sent);
     const call = `${method} ${path.slice(1)}${token === '' ? '' : ' (next page)'} ${answer.status}`;
     if (this.calls.at(-1) !== call) this.calls.push(call);

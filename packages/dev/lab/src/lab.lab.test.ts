@@ -40,7 +40,7 @@ describe('a lab of two machines', () => {
 
   test('sh passes on its input and the exit status, and has its own environment', async () => {
     expect(await lab.try(1, 'cat; exit 7', 'hello')).toMatchObject({ status: 7, stdout: 'hello' });
-    const names = (await lab.sh(1, 'env')).split('\n').map((line) => line.split('=')[0]);
+    const names = (await lab.sh(1, 'env')).split('\n').map((line) => line.split('=')[0] ?? '');
     expect(names.toSorted()).toEqual(['HOME', 'LANG', 'PATH', 'PWD', 'TERM', 'USER']);
   });
 

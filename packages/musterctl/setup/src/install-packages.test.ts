@@ -44,7 +44,7 @@ test("a package that is left out is named with the remedy, and apt's output is n
 test('a silent installation shows that time passes, until it ends', async () => {
   jest.useFakeTimers();
   const progress: string[] = [];
-  await install(['nodejs'], async () => void jest.advanceTimersByTime(10_000), progress);
+  await install(['nodejs'], async () => jest.advanceTimersByTime(10_000), progress);
   jest.advanceTimersByTime(10_000);
   jest.useRealTimers();
   expect(progress).toEqual(['installing (5 s)', 'installing (10 s)']);

@@ -1,3 +1,3 @@
-import type * as Yaml from 'yaml' with { 'resolution-mode': 'import' };
+import type * as Yaml from 'yaml';
 
 export function loadYaml(): typeof Yaml;

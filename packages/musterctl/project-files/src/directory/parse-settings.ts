@@ -57,7 +57,7 @@ export function parseProjectSettings(
 }
 
 class SettingsParser {
-  readonly #yaml: typeof Yaml;
+  readonly #yaml: ReturnType<typeof loadYaml>;
   readonly #path: string;
   readonly #report: ProblemCallback;
   readonly #lines: Yaml.LineCounter;
@@ -65,7 +65,11 @@ class SettingsParser {
   readonly #aliases: ReadonlyMap<unknown, Yaml.Node>;
   #instanceCount = 0;
 
-  constructor(yaml: typeof Yaml, file: { path: string; text: string }, report: ProblemCallback) {
+  constructor(
+    yaml: ReturnType<typeof loadYaml>,
+    file: { path: string; text: string },
+    report: ProblemCallback,
+  ) {
     this.#yaml = yaml;
     this.#path = file.path;
     this.#report = report;
