@@ -7,7 +7,6 @@ import {
 } from '../../packages/core/src/confinement/allow-list.ts';
 import type { Rule } from '../../packages/core/src/confinement/allow-list.ts';
 import { defaultLimitOptions } from '../../packages/core/src/confinement/sandbox.ts';
-import { groupBy } from '../../packages/core/src/runtime/group-by.ts';
 import { fillIntro } from './intro.ts';
 import { blocks, code, codeList } from './server-markdown.ts';
 
@@ -68,7 +67,7 @@ export function sandboxOptionsPage(): string {
 /** Returns the options of a section that share a rule, with the values that the rule allows. */
 export function allowedValues(section: string): { names: string[]; text: string }[] {
   const unused = new Map(Object.entries(descriptions[section] ?? {}));
-  const byRule = groupBy([...(confinementAllowList.get(section) ?? [])], ([, rule]) => rule);
+  const byRule = Map.groupBy([...(confinementAllowList.get(section) ?? [])], ([, rule]) => rule);
   const groups = [...byRule].map(([rule, options]) => {
     const names = options.map(([name]) => name);
     const [first = ''] = names;

@@ -7,7 +7,6 @@ import type { FileSelection } from '@muster/core/files/selection';
 import type { BundleContentStream } from '@muster/core/interfaces/bundle-store';
 import type { Digest } from '@muster/core/model/bundle';
 import { InvalidInputError } from '@muster/core/runtime/errors';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { collectBody } from './read-response.ts';
 
 /** A manifest is text, half of it hex digits, so gzip always makes a large one smaller. */
@@ -23,7 +22,9 @@ const packed = new WeakMap<Manifest, Promise<Uint8Array>>();
 
 /** Compresses a manifest with gzip for sending. */
 export function gzipManifest(manifest: Manifest): Promise<Uint8Array> {
-  return getOrCreate(packed, manifest, () => promisify(gzip)(manifest.encoded, { level: 1 }));
+  return packed.getOrInsertComputed(manifest, () =>
+    promisify(gzip)(manifest.encoded, { level: 1 }),
+  );
 }
 
 /** @throws {InvalidInputError} unless the bytes are a valid manifest with this digest */

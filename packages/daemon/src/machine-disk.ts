@@ -1,6 +1,5 @@
 import { stat, statfs } from 'node:fs/promises';
 import type { LocalDisk } from '@muster/control/common/context';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { withTimeout } from '@muster/core/runtime/timeout';
 import { formatBytes } from '@muster/core/text/quantities';
 import type { MachineCaches } from '@muster/provision/caches/machine-caches';
@@ -118,7 +117,7 @@ export function describeLargestKind(
   usedBytes: number,
 ): string | undefined {
   const here = parts.filter(({ isOnOtherDisk }) => isOnOtherDisk !== true);
-  const sums = [...groupBy(here, ({ kind }) => kind)].map(([kind, all]) => ({
+  const sums = [...Map.groupBy(here, ({ kind }) => kind)].map(([kind, all]) => ({
     kind,
     bytes: all.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0),
   }));

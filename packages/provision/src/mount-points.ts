@@ -3,7 +3,6 @@ import { dirname, join } from 'node:path';
 import type { BundleMountHost } from '@muster/core/interfaces/bundle-store';
 import { Mutex } from '@muster/core/runtime/concurrency';
 import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import { recordFile } from '@muster/host/state-files/state-file';
@@ -54,7 +53,7 @@ export class MountPointCleaner {
       for (const destination of destinations) {
         for (let path = destination; path !== dirname(path); path = dirname(path)) {
           if (!points.has(path) && (await host.look(path)) !== 'creatable') break;
-          getOrCreate(points, path, () => new Set()).add(unit);
+          points.getOrInsertComputed(path, () => new Set()).add(unit);
           this.#notedAt.set(path, clock.monotonic());
         }
       }
@@ -75,7 +74,10 @@ export class MountPointCleaner {
       const unused: string[] = [];
       for (const [path, units] of points) {
         // After a boot, no unit has its file yet.
-        if (clock.monotonic() - getOrCreate(this.#notedAt, path, () => clock.monotonic()) < graceMs)
+        if (
+          clock.monotonic() - this.#notedAt.getOrInsertComputed(path, () => clock.monotonic()) <
+          graceMs
+        )
           continue;
         for (const unit of units) if (host.writtenText(unit) === null) units.delete(unit);
         if (units.size === 0) unused.push(path);

@@ -4,7 +4,6 @@ import type {
   UsageHistorySource,
   UsageSeries,
 } from '@muster/core/model/usage-history';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { DiskUsage } from './machine-usage.ts';
 
 const { intervalMs, length } = usageHistoryShape;
@@ -45,11 +44,11 @@ export class UsageStore implements UsageHistorySource {
     addLoad(this.#machine, slot, machine);
     for (const [name, load] of projects) {
       if (this.#projects.size >= most.projects && !this.#projects.has(name)) continue;
-      addLoad(getOrCreate(this.#projects, name, newSums), slot, load);
+      addLoad(this.#projects.getOrInsertComputed(name, newSums), slot, load);
     }
     for (const { path, sizeBytes, usedBytes } of disks) {
       if (this.#disks.size >= most.disks && !this.#disks.has(path)) continue;
-      const disk = getOrCreate(this.#disks, path, () => ({ sizeBytes, used: newRing() }));
+      const disk = this.#disks.getOrInsertComputed(path, () => ({ sizeBytes, used: newRing() }));
       disk.sizeBytes = sizeBytes;
       disk.used[slot] = usedBytes;
     }

@@ -1,7 +1,6 @@
 import { autoPort, isRouteOnly } from '@muster/core/model/route';
 import type { Route } from '@muster/core/model/route';
 import { reachablePorts } from '@muster/core/options/network-name';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { Log } from '@muster/core/runtime/log';
 import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 import { expandSpecifiers } from '@muster/core/unit-file/unit-name';
@@ -100,7 +99,7 @@ export class DrainSettingsCache {
   }
 
   #parse(unit: string, text: string): Reading {
-    return getOrCreate(this.#readings, `${unit} ${text}`, () => readFile(unit, text));
+    return this.#readings.getOrInsertComputed(`${unit} ${text}`, () => readFile(unit, text));
   }
 }
 

@@ -8,7 +8,6 @@ import { backendsByRoute, routeKey, activeBackends } from '@muster/core/routes/b
 import type { RouteBackend } from '@muster/core/routes/backends';
 import type { Clock, Unsubscribe } from '@muster/core/runtime/clock';
 import { fallbackOnError, MusterError } from '@muster/core/runtime/errors';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { unknownDnsVisibility } from '../decide/drain.ts';
 import type { DnsVisibility } from '../decide/drain.ts';
 
@@ -101,7 +100,7 @@ export class AddressRecordWatcher {
     let byName = this.#upByName.get(records);
     if (byName === undefined) {
       const up = [...records.values()].filter(({ isUp }) => isUp);
-      byName = groupBy(up, ({ unit }) => sharedName(unit));
+      byName = Map.groupBy(up, ({ unit }) => sharedName(unit));
       this.#upByName.set(records, byName);
     }
     return byName;

@@ -1,4 +1,3 @@
-import { groupBy } from '@muster/core/runtime/group-by';
 import { isActive } from '@muster/core/status/activity';
 import { isRunningOrChanging } from './predicates.ts';
 import type { UnitInput, UnitTask } from './unit-task.ts';
@@ -149,7 +148,7 @@ function withFollowers(
   units: Iterable<string>,
   bonds: readonly StopDependency[],
 ): ReadonlySet<string> {
-  const byCause = groupBy(bonds, ([cause]) => cause);
+  const byCause = Map.groupBy(bonds, ([cause]) => cause);
   const all = new Set(units);
   // This loop also visits the entries that it adds, which makes the result transitive.
   for (const unit of all) for (const [, follower] of byCause.get(unit) ?? []) all.add(follower);

@@ -11,7 +11,6 @@ import { hasSpecifier, pathBelow } from '@muster/core/files/paths';
 import type { BundleMountHost } from '@muster/core/interfaces/bundle-store';
 import { mountLayoutProblems } from '@muster/core/lint/check-files';
 import { InvalidInputError } from '@muster/core/runtime/errors';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { mountDestinationsOnHost } from './placed-unit.ts';
 import type { UnitWithLocalPaths } from './placed-unit.ts';
 
@@ -32,7 +31,7 @@ export async function checkFileMounts(
   // Index bundles lazily: one can have 200,000 entries, and most units need only its root.
   const known = new Map<string, BundleEntriesByPath>();
   const entriesAt: EntryLookup = (place) =>
-    getOrCreate(known, place, () => indexEntriesByPath(manifests.get(place)?.entries ?? []));
+    known.getOrInsertComputed(place, () => indexEntriesByPath(manifests.get(place)?.entries ?? []));
   const problem =
     mountLayoutProblems(file, layout, host?.ownDirectories ?? [])[0] ??
     hostPathProblems(placed, entriesAt)[0] ??

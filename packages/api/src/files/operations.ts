@@ -29,7 +29,6 @@ import type { ServedBundles } from '@muster/core/interfaces/bundle-store';
 import type { Digest } from '@muster/core/model/bundle';
 import { forEachLimited } from '@muster/core/runtime/concurrency';
 import { NotFoundError } from '@muster/core/runtime/errors';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { BundlesBody, BundleStoredBody } from '@muster/protocol/bodies';
 import * as schemas from '@muster/protocol/schemas/bundle-schemas';
 import { listFreshnessQuery } from '@muster/protocol/schemas/queries';
@@ -330,6 +329,6 @@ class FileStreams {
   run({ role, name }: Caller, stream: () => Promise<void>): Promise<void> {
     if (role !== 'worker') return this.#toOthers.run(stream);
     const create = () => new StreamLimit(maxStreams - 1, 'streams of files to this worker', 'busy');
-    return getOrCreate(this.#byWorker, name, create).run(() => this.#toWorkers.run(stream));
+    return this.#byWorker.getOrInsertComputed(name, create).run(() => this.#toWorkers.run(stream));
   }
 }

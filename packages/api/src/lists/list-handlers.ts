@@ -2,7 +2,6 @@ import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import type { ControlContext } from '@muster/control/common/context';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { ErrorCode } from '@muster/protocol/schemas/error-codes';
 import { listFreshnessQuery } from '@muster/protocol/schemas/queries';
 import { sendJsonText, toJsonBuffer } from '../http/exchange.ts';
@@ -80,7 +79,8 @@ export function incrementalListHandler<
       byView.set(snapshot.units, kept);
     }
     const changes = kept.history.since(since);
-    if (changes === null) return getOrCreate(texts, kept.body, () => toJsonBuffer(kept.body));
+    if (changes === null)
+      return texts.getOrInsertComputed(kept.body, () => toJsonBuffer(kept.body));
     return toJsonBuffer({ ...kept.body, [field]: changes.rows, since, gone: changes.gone });
   };
   return async (exchange, context) => {
@@ -89,7 +89,7 @@ export function incrementalListHandler<
     // The history of rows is kept only if a client follows the list with `?since=`.
     const text = exchange.query.has('since')
       ? textOf(snapshot, since, context)
-      : getOrCreate(texts, snapshot, () => toJsonBuffer(render(snapshot, context)));
+      : texts.getOrInsertComputed(snapshot, () => toJsonBuffer(render(snapshot, context)));
     const { silentSince } = await etcdOutageField(context);
     return sendList<Body>(
       exchange,
@@ -117,7 +117,7 @@ export async function sendList<Body>(
   if (text.length <= largestPlainBytes) return sendJsonText(res, 200, text);
   res.setHeader('Vary', 'Accept-Encoding');
   if (!acceptsGzip(req.headers['accept-encoding'] ?? '')) return sendJsonText(res, 200, text);
-  const body = await getOrCreate(compressed, text, () => promisify(gzip)(text));
+  const body = await compressed.getOrInsertComputed(text, () => promisify(gzip)(text));
   res.setHeader('Content-Encoding', 'gzip');
   return sendJsonText<Body>(res, 200, body);
 }

@@ -1,6 +1,5 @@
 import type { TObject, TSchema } from '@sinclair/typebox';
 import type { ControlContext } from '@muster/control/common/context';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { identityName, tokenId } from '@muster/protocol/schemas/access-schemas';
 import { bundleDigest } from '@muster/protocol/schemas/bundle-schemas';
 import { credentialName } from '@muster/protocol/schemas/discovery-schemas';
@@ -155,7 +154,7 @@ function parameters(
 
 /** One response for each status, which lists the codes that have it. */
 function errorResponses(codes: readonly ErrorCode[], components: Components): Json {
-  const byStatus = groupBy(codes, (code) => errorCodes[code][0]);
+  const byStatus = Map.groupBy(codes, (code) => errorCodes[code][0]);
   return Object.fromEntries(
     [...byStatus].map(([status, group]) => [
       status,

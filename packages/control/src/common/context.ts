@@ -21,7 +21,6 @@ import type {
 } from '@muster/core/recovery/notice';
 import type { ServerSurvey } from '@muster/core/recovery/servers';
 import type { Clock } from '@muster/core/runtime/clock';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { Log } from '@muster/core/runtime/log';
 import type { EtcdMaintenanceDecision } from '@muster/core/status/maintenance-turn';
 import type {
@@ -195,7 +194,7 @@ export function perServer<T>(
   create: (context: ControlContext) => T,
 ): (context: ControlContext) => T {
   const values = new WeakMap<ControlContext, T>();
-  return (context) => getOrCreate(values, context, () => create(context));
+  return (context) => values.getOrInsertComputed(context, () => create(context));
 }
 
 /** The parts that a function needs to change the cluster for one request. */

@@ -12,7 +12,6 @@ import { generationFromSerial } from '@muster/core/model/access';
 import type { MachineRole } from '@muster/core/model/access';
 import type { Machine } from '@muster/core/model/machine';
 import { messageOf } from '@muster/core/runtime/errors';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { shorten } from '@muster/protocol/schemas/quoted';
 import { machineDnsName } from '@muster/trust/names';
 import { serversOnlyMessage } from './cluster-access.ts';
@@ -104,13 +103,17 @@ export function createPeers(
     // A resumed session would skip the check of the certificate.
     const keeping = { keepAlive: true, timeout: peerKeepAliveMs, maxCachedSessions: 0 };
     const create = () => new Agent({ ...checked, secureContext, ...keeping });
-    return createApiClient({ ...target, tls: checked, pool: getOrCreate(agents, machine, create) });
+    return createApiClient({
+      ...target,
+      tls: checked,
+      pool: agents.getOrInsertComputed(machine, create),
+    });
   };
 }
 
 /** Only a handshake notices a revocation, so the pool is replaced when a certificate changes. */
 function poolOf(tls: TlsMaterial, view: IdentityView): Pool {
-  return getOrCreate(pools, tls, () => {
+  return pools.getOrInsertComputed(tls, () => {
     const unsubscribe = view.onChange(() => {
       pools.delete(tls);
       unsubscribe();

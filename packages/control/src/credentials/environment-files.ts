@@ -2,7 +2,6 @@ import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
 import { podmanFlagsVariable, variableNamesIn } from '@muster/core/projects/project-variables';
 import { messageOf } from '@muster/core/runtime/errors';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { shortList } from '@muster/core/text/first-few';
 import { encryptionToolOf } from '@muster/core/unit-file/encrypted-variables';
 import { checkEnvironmentFile } from '@muster/core/unit-file/environment-file';
@@ -92,7 +91,7 @@ export async function checkEnvironmentReaders(
   for (const [name, unit] of readers) {
     const mayRefuse =
       !unit.isForced && !isEnvironmentFile((await registry.cluster()).snapshot(), name);
-    const ofUnit = getOrCreate(warnings, unit.name, () => []);
+    const ofUnit = warnings.getOrInsertComputed(unit.name, () => []);
     const stored = await registry.credentials.read(name).catch((error: unknown) => {
       if (mayRefuse && !isDryRun) throw error;
       ofUnit.push(`the lines of ${name} could not be checked: ${messageOf(error)}`);

@@ -7,7 +7,6 @@ import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { UnitRegistry, UnitWrite } from '@muster/core/interfaces/unit-registry';
 import { checkFilesOption } from '@muster/core/lint/check-files';
 import { checkUnitFile } from '@muster/core/lint/check-unit-file';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 import { tryParseUnitFile } from '@muster/core/unit-file/parser';
 import type { UnitFile } from '@muster/core/unit-file/parser';
@@ -97,7 +96,7 @@ export function withBundleGcGuard(write: UnitWrite): UnitWrite {
 function unboundProblems(texts: readonly NewUnitFile[]): UnitRefusal[] {
   const reasons = new Map<string, string | null>();
   return texts.flatMap(({ name, hash, file }) => {
-    const reason = getOrCreate(reasons, hash, () => whyUnbound(name, file));
+    const reason = reasons.getOrInsertComputed(hash, () => whyUnbound(name, file));
     return reason === null ? [] : unitRefusal(name, 'unit-file', reason);
   });
 }

@@ -4,7 +4,6 @@ import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { Bundle, Digest } from '@muster/core/model/bundle';
 import type { ProjectRevision } from '@muster/core/model/project';
 import { NotFoundError } from '@muster/core/runtime/errors';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
 import type { BundleBody, BundlesBody } from '@muster/protocol/bodies';
@@ -77,7 +76,7 @@ function usesOf(snapshot: ClusterSnapshot): Map<Digest, Map<string, Use>> {
     const unit = templateOrName(name);
     for (const { digest, destination, source } of unitFactsIn(snapshot, unit, hash).bundles) {
       const use = { unit, destination: destination ?? source };
-      getOrCreate(uses, digest, () => new Map()).set(`${use.unit} ${use.destination}`, use);
+      uses.getOrInsertComputed(digest, () => new Map()).set(`${use.unit} ${use.destination}`, use);
     }
   };
   for (const { name, hash } of snapshot.units.values()) note(name, hash);
@@ -104,7 +103,7 @@ function revisionsByBundle(snapshot: ClusterSnapshot, isVisible: (project: strin
   for (const revision of stored.filter(({ project }) => isVisible(project))) {
     const { project, number } = revision;
     for (const digest of bundlesOfRevision(snapshot, revision))
-      getOrCreate(found, digest, () => []).push({ project, number });
+      found.getOrInsertComputed(digest, () => []).push({ project, number });
   }
   return found;
 }

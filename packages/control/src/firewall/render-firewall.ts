@@ -2,7 +2,6 @@ import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { isPublicAddress, publicAddressWarning } from '@muster/core/model/firewall';
 import type { PortClaim } from '@muster/core/options/ports';
 import { firewallPortsOf } from '@muster/core/options/public-ports';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { whyFirewallIsOpen } from '@muster/core/status/machine-problems';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
 import type { FirewallBody } from '@muster/protocol/bodies';
@@ -10,7 +9,7 @@ import type { FirewallBody } from '@muster/protocol/bodies';
 export function renderFirewall(snapshot: ClusterSnapshot): FirewallBody {
   const { revision, firewall, units, files, machines } = snapshot;
   const placeable = [...units.values()].filter(({ name }) => !name.includes('@.'));
-  const families = [...groupBy(placeable, ({ name }) => templateOrName(name))];
+  const families = [...Map.groupBy(placeable, ({ name }) => templateOrName(name))];
   const rows = families.map(([unit, members]) => {
     const all = members.map(({ name, hash }) => firewallPortsOf(name, files.get(hash)));
     const closed = all.flatMap((each) => [each.hasAutoPort ? 'auto' : [], each.closed.map(word)]);

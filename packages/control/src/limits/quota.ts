@@ -6,7 +6,6 @@ import type { ProjectLimits } from '@muster/core/model/limits';
 import { diskImageOf, unreservedImageBytes } from '@muster/core/options/disk-max';
 import type { DiskImage } from '@muster/core/options/disk-max';
 import { previewsInPool } from '@muster/core/projects/previews';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { formatBytes, pluralize } from '@muster/core/text/quantities';
 import { tryParseUnitFile } from '@muster/core/unit-file/parser';
 import type { UnitFile } from '@muster/core/unit-file/parser';
@@ -26,7 +25,7 @@ export function projectQuotaUsage(
   const greatest = new Map<string, Record<Sum, number>>();
   const total = { memoryBytes: 0, milliCpus: 0, diskBytes: 0, units: 0 };
   for (const { name, text } of files) {
-    const file = getOrCreate(parsed, text, () => tryParseUnitFile(text) ?? { options: [] });
+    const file = parsed.getOrInsertComputed(text, () => tryParseUnitFile(text) ?? { options: [] });
     const use = { ...quotaUsageOf(name, file) };
     const image = use.diskBytes > 0 ? diskImageOf(file, name) : null;
     if (image && image.bytes >= (wanted.get(name)?.bytes ?? 0)) wanted.set(name, image);

@@ -1,6 +1,5 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { Identity } from '@muster/core/model/access';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { withTimeout } from '@muster/core/runtime/timeout';
 import type { MachineNamesBody } from '@muster/protocol/bodies';
 import type { ControlContext } from '../common/context.ts';
@@ -37,7 +36,7 @@ export function renderMachineNames(
   const hostnames = new Map<string, string>();
   const add = (id: string, hostname?: string | null, address?: string | null): void => {
     if (hostname != null && !hostnames.has(id)) hostnames.set(id, hostname);
-    const known = getOrCreate(names, id, () => new Set());
+    const known = names.getOrInsertComputed(id, () => new Set());
     for (const name of [hostname, address]) if (name != null) known.add(name);
   };
   for (const { id, hostname, address } of snapshot.machines.values()) add(id, hostname, address);

@@ -7,7 +7,6 @@ import {
   missingStartedInstances,
   projectDependencyWarnings,
 } from '@muster/core/projects/unit-dependencies';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { firstFewSentences } from '@muster/core/text/first-few';
 import type { ProjectPlanBody } from '@muster/protocol/bodies';
 import type { RevisionDraft } from './draft.ts';
@@ -23,7 +22,7 @@ interface UnitWarning {
  * The warnings quote only the request, so a reader may see them.
  */
 export function withImpliedWarnings(plan: ProjectPlanBody, draft: RevisionDraft): ProjectPlanBody {
-  const byUnit = groupBy(findWarnings(draft), ({ unit }) => unit);
+  const byUnit = Map.groupBy(findWarnings(draft), ({ unit }) => unit);
   const changes = plan.changes.map((change) => {
     const own = (byUnit.get(change.unit) ?? []).map(({ message }) => message);
     byUnit.delete(change.unit);

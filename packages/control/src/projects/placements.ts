@@ -6,7 +6,6 @@ import type {
 } from '@muster/core/interfaces/explainer';
 import type { Handover, RevisionContent } from '@muster/core/model/project';
 import type { Unit } from '@muster/core/model/unit';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { isServing } from '@muster/core/status/condition';
 import { groupByReason, summarizeRefusals } from '@muster/core/text/group-reasons';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
@@ -160,7 +159,7 @@ function unitsInTheWay(
 function costliestFirst({ states }: ClusterSnapshot, names: readonly string[]): string[] {
   const machineOf = (name: string): string | undefined =>
     [...(states.get(name)?.values() ?? [])].find(isServing)?.machine;
-  const sharing = [...groupBy(names, machineOf)];
+  const sharing = [...Map.groupBy(names, machineOf)];
   const costOf = ([machine, units]: (typeof sharing)[number]): number =>
     machine === undefined ? 0 : units.length;
   return sharing.sort((a, b) => costOf(b) - costOf(a)).flatMap(([, units]) => units);

@@ -2,7 +2,6 @@ import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { Handover, HandoverStep } from '@muster/core/model/project';
 import { splitHandoverStep } from '@muster/core/projects/handovers';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
 
 /** A copy of a new or changed unit in a preview. */
@@ -28,7 +27,7 @@ export function planUnitReplacements(
   const before = placesWithout([]);
   const gained = placesBeyond(all, before, ({ unit }) => templateOrName(unit));
   const local = placesBeyond(all, before, (copy) => `${templateOrName(copy.unit)} ${copy.machine}`);
-  const old = [...groupBy(first, templateOrName).keys()];
+  const old = [...Map.groupBy(first, templateOrName).keys()];
   const newcomers = [...new Set(gained.map(({ unit }) => templateOrName(unit)))];
   const countIn = (places: readonly PlannedUnitOnMachine[], group: string): number =>
     places.filter(({ unit }) => templateOrName(unit) === group).length;
@@ -47,7 +46,7 @@ export function planUnitReplacements(
   return sets.map((set) => {
     const isIn = (unit: string): boolean => set.includes(templateOrName(unit));
     const machinesOf = (name: string): string => holdersOf(snapshot, name).join();
-    const ends = groupBy(first.filter(isIn), machinesOf);
+    const ends = Map.groupBy(first.filter(isIn), machinesOf);
     const unplaced = ends.get('');
     ends.delete('');
     const starts = gained.map(({ unit }) => unit).filter(isIn);
@@ -68,8 +67,10 @@ function placesBeyond(
   before: readonly PlannedUnitOnMachine[],
   keyOf: (place: PlannedUnitOnMachine) => string,
 ): PlannedUnitOnMachine[] {
-  const had = groupBy(before, keyOf);
-  return [...groupBy(after, keyOf)].flatMap(([key, places]) => places.slice(had.get(key)?.length));
+  const had = Map.groupBy(before, keyOf);
+  return [...Map.groupBy(after, keyOf)].flatMap(([key, places]) =>
+    places.slice(had.get(key)?.length),
+  );
 }
 
 function holdersOf(snapshot: ClusterSnapshot, name: string): string[] {
@@ -87,7 +88,7 @@ function stepsByMachine(
   places: readonly PlannedUnitOnMachine[],
   makesRoom: (step: HandoverStep) => boolean,
 ): HandoverStep[] | null {
-  const placesOn = [...groupBy(places, ({ machine }) => machine)];
+  const placesOn = [...Map.groupBy(places, ({ machine }) => machine)];
   if (placesOn.length !== endsOn.size || placesOn.some(([id]) => !endsOn.has(id))) return null;
   const whole = placesOn.map(([machine, there]) => {
     return { machine, ends: endsOn.get(machine) ?? [], starts: there.map(({ unit }) => unit) };

@@ -1,6 +1,5 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { splitEmbedded, unquote } from '@muster/core/quadlet/stored-text';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { isActive } from '@muster/core/status/activity';
 import { shortList } from '@muster/core/text/first-few';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
@@ -21,7 +20,7 @@ export function withRestartedDependents(
     .flatMap((copy) =>
       unitFactsIn(snapshot, copy.unit, copy.hash).restartedBy.map((by) => ({ ...copy, by })),
     );
-  const bound = groupBy(bindings, ({ machine, by }) => `${machine} ${by}`);
+  const bound = Map.groupBy(bindings, ({ machine, by }) => `${machine} ${by}`);
   const listed = new Set(
     changes.filter(({ isRestarted, to }) => isRestarted || to === null).map(({ unit }) => unit),
   );

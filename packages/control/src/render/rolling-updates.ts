@@ -2,7 +2,6 @@ import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { PlacementExplainer } from '@muster/core/interfaces/explainer';
 import { waitsForTurn } from '@muster/core/model/rolling-update';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { templateOf } from '@muster/core/unit-file/unit-name';
 import type { ClusterBody } from '@muster/protocol/bodies';
 
@@ -28,7 +27,7 @@ export function renderRollingUpdates(
   for (const unit of snapshot.units.values()) {
     if (unit.rolling === undefined) continue;
     const name = templateOf(unit.name) ?? unit.name;
-    const group = getOrCreate(groups, name, () => ({ of: 0, waiting: [] }));
+    const group = groups.getOrInsertComputed(name, () => ({ of: 0, waiting: [] }));
     for (const assignment of holderAssignmentsOf(snapshot, unit.name)) {
       group.of += 1;
       if (waitsForTurn(unit, assignment)) group.waiting.push(unit.name);

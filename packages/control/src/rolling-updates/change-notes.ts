@@ -2,7 +2,6 @@ import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
 import type { RollingUpdate, ChangeFailure } from '@muster/core/model/rolling-update';
 import type { Unit } from '@muster/core/model/unit';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { instancesUnblockedByStop } from '@muster/core/status/failed-change';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
@@ -37,7 +36,7 @@ export async function failedChangeFields(
   return new Map(
     held.map(({ unit, failure }) => {
       const render = () => renderFailedChange(snapshot, templateOrName(unit.name), failure);
-      const failedChange = getOrCreate(bodies, failure, render);
+      const failedChange = bodies.getOrInsertComputed(failure, render);
       const isGood =
         unit.desiredState === 'launched' && getsLastHealthyVersion(snapshot, unit, failure);
       return [unit.name, { failedChange, getsGoodFile: isGood }];

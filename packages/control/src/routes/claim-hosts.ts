@@ -6,7 +6,6 @@ import type {
 import type { RouteClaimWrite } from '@muster/core/model/route';
 import type { Revision } from '@muster/core/model/unit';
 import { Mutex } from '@muster/core/runtime/concurrency';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { RequestError } from '../common/errors.ts';
 import { retryOnConflict, viewCatchUpTimeoutMs } from '../common/retry.ts';
 import { describeConfinementViolation, findPortOrDomainViolation } from '../limits/violations.ts';
@@ -63,7 +62,7 @@ export function withRouteHostClaim<T>(
     const written = await write(claim);
     return written === null ? null : { written };
   };
-  const queue = getOrCreate(queues, registry, () => new Mutex());
+  const queue = queues.getOrInsertComputed(registry, () => new Mutex());
   return queue.run(async () => (await retryOnConflict(attempt, maxAttempts))?.written ?? null);
 }
 

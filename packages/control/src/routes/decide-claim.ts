@@ -9,7 +9,6 @@ import { routeKey } from '@muster/core/routes/backends';
 import { routeHostRefs } from '@muster/core/routes/host-references';
 import type { RouteHostRef } from '@muster/core/routes/host-references';
 import { findProxyUnit, haproxyMismatch } from '@muster/core/routes/proxy-unit';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { keptCopiesOf } from '@muster/core/status/kept-copies';
 import { firstFewSentences } from '@muster/core/text/first-few';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
@@ -183,7 +182,7 @@ function contradictoryRedirect(
   const staying = uses.filter(
     ({ source, unit }) => source === 'unit' && !replaced.has(unit) && !isSurgeName(unit),
   );
-  const byRoute = groupBy([...added, ...staying], routeKey);
+  const byRoute = Map.groupBy([...added, ...staying], routeKey);
   for (const use of added) {
     const other = byRoute
       .get(routeKey(use))

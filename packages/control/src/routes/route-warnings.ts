@@ -3,7 +3,6 @@ import type { Route } from '@muster/core/model/route';
 import { routeKey } from '@muster/core/routes/backends';
 import { certificateFinder, hostCredentialName } from '@muster/core/routes/proxy-credentials';
 import { findProxyUnit } from '@muster/core/routes/proxy-unit';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { shortList } from '@muster/core/text/first-few';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { isSurgeName } from '@muster/core/unit-file/surge-name';
@@ -74,7 +73,7 @@ export function lostRouteWarnings(
     ...[...snapshot.units.keys()].filter((name) => !changed.has(name)).flatMap(stored),
     ...change.units.filter(({ desiredState }) => desiredState === 'launched'),
   ];
-  const served = groupBy(after.flatMap(routesOf), routeKey);
+  const served = Map.groupBy(after.flatMap(routesOf), routeKey);
   const hasProxy = after.some(({ facts }) => facts.routing.proxy);
   const newHosts = hostsOf(change.units.flatMap(routesOf)).filter(
     (host) => !snapshot.routes.get(host)?.paths.length && !hasDirectives(snapshot, host),

@@ -1,6 +1,5 @@
 import { withCanonicalSpelling } from '@muster/core/options/spelling';
 import { UnitFileSyntaxError } from '@muster/core/runtime/errors';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 import {
   hashUnitFile,
@@ -43,7 +42,7 @@ export class CachingUnitFileParser {
   readonly #ofUnits = new OptionSizeLimiter('units');
 
   read(text: string): Parsed | UnitFileSyntaxError {
-    return getOrCreate(this.#parsed, text, () => {
+    return this.#parsed.getOrInsertComputed(text, () => {
       const parsed = parse(text);
       count(this.#ofFiles, parsed);
       return parsed;
@@ -51,7 +50,7 @@ export class CachingUnitFileParser {
   }
 
   check(name: string, text: string): UnitFileCheckResult {
-    const byName = getOrCreate(this.#checked, text, () => new Map());
+    const byName = this.#checked.getOrInsertComputed(text, () => new Map());
     const known = byName.get(name);
     if (known !== undefined) return known;
     const parsed = this.read(text);

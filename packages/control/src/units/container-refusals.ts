@@ -6,7 +6,6 @@ import { isFileOfEnvironment } from '@muster/core/projects/environment-variables
 import { currentProjectRevision } from '@muster/core/projects/pending-writes';
 import { unsupportedKeyReason } from '@muster/core/quadlet/podman-version';
 import { unquote } from '@muster/core/quadlet/stored-text';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { firstFewSentences } from '@muster/core/text/first-few';
 import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 import { lastOption, optionValues, tryParseUnitFile } from '@muster/core/unit-file/parser';
@@ -40,7 +39,7 @@ export function containerCheck(
   );
   if (units.length === 0) return undefined;
   return (snapshot) => {
-    const uses = groupBy(namesInUse(snapshot), ({ key }) => key);
+    const uses = Map.groupBy(namesInUse(snapshot), ({ key }) => key);
     const sentences = units.flatMap((unit) => [
       ...machineWideNames(unit).flatMap((use) => takenName(unit, use, uses.get(use.key), adopted)),
       ...(isUndo ? [] : unsupportedKeys(snapshot, unit)),

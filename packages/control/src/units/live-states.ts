@@ -2,7 +2,6 @@ import { buffer } from 'node:stream/consumers';
 import type { UnitInspector } from '@muster/core/interfaces/inspector';
 import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
 import type { UnitState } from '@muster/core/model/unit-state';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { realTimer, withTimeout } from '@muster/core/runtime/timeout';
 import type { ActiveAndSubState } from '@muster/core/status/activity';
 import { findPeerApiUrl, getFromPeer } from '../common/peers.ts';
@@ -38,7 +37,7 @@ export async function queryLiveUnitStates(
     copies.map(async (copy) => {
       const state = await readState(copy, options);
       if (state === null) return;
-      getOrCreate(found, copy.unit, () => new Map()).set(copy.machine, state);
+      found.getOrInsertComputed(copy.unit, () => new Map()).set(copy.machine, state);
     }),
   );
   return found;

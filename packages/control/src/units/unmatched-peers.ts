@@ -1,7 +1,6 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { Unit } from '@muster/core/model/unit';
 import { matchesMachineOf, parseMachineOf } from '@muster/core/options/machine-of';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { parseUnitName } from '@muster/core/unit-file/unit-name';
 
@@ -40,7 +39,7 @@ export function unmatchedMachineOfWarnings(
     const isChanged = changed.has(name);
     if (!isChanged && ended.length === 0) continue;
     for (const word of unitFactsIn(isChanged ? change : snapshot, name, hash).machineOf) {
-      if (getOrCreate(matched, word, () => firstMatch(word, names) !== undefined)) continue;
+      if (matched.getOrInsertComputed(word, () => firstMatch(word, names) !== undefined)) continue;
       const peer = isChanged ? name : firstMatch(word, new Set(ended));
       if (peer === undefined) continue;
       const [whose, who] = isChanged ? ['', 'it'] : [` of ${name} then`, 'that unit'];

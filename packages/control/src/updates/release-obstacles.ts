@@ -1,6 +1,5 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { Digest } from '@muster/core/model/bundle';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { manualPage } from '@muster/core/runtime/manual';
 import { shortList } from '@muster/core/text/first-few';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
@@ -58,7 +57,7 @@ function usersByBundle(snapshot: ClusterSnapshot, machines: readonly string[]) {
       if (!machines.includes(machine)) continue;
       const user = snapshot.units.get(unit)?.project?.name ?? templateOrName(unit);
       for (const { digest } of unitFactsIn(snapshot, unit, hash).bundles)
-        getOrCreate(found, digest, () => new Set()).add(user);
+        found.getOrInsertComputed(digest, () => new Set()).add(user);
     }
   }
   return found;

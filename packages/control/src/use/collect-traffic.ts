@@ -1,6 +1,5 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { sumTrafficByMinute } from '@muster/core/model/traffic';
-import { groupBy } from '@muster/core/runtime/group-by';
 import type { TrafficBody } from '@muster/protocol/bodies';
 import { copyTrafficResponse, localTrafficResponse } from '@muster/protocol/schemas/use-schemas';
 import type { ControlContext } from '../common/context.ts';
@@ -33,7 +32,7 @@ export async function collectRouteTraffic(
     requester,
     signal,
   );
-  const byRoute = groupBy(
+  const byRoute = Map.groupBy(
     answers.flatMap(({ answer }) => answer.routes),
     ({ route }) => route,
   );

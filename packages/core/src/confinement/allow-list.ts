@@ -6,7 +6,6 @@ import { readHealthCheck } from '../options/health-check.ts';
 import { fleetSection, lastFleetLine } from '../options/option-values.ts';
 import { parsePorts } from '../options/ports.ts';
 import { readResources } from '../options/resources.ts';
-import { groupBy } from '../runtime/group-by.ts';
 import { closestWordWithin } from '../text/suggestions.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { expandSpecifiers, parseUnitName } from '../unit-file/unit-name.ts';
@@ -58,7 +57,7 @@ export function allowListContextOf(
     /** Whether the text depends on the instance, and so cannot be checked for a template. */
     isOpen: (text: string): boolean => isTemplate && /%[inN]/.test(text),
     directories: new Set(unitOwnedDirectories(instance, file)),
-    destinations: groupBy([...destinations], expand),
+    destinations: Map.groupBy([...destinations], expand),
     environmentSources: sources.flatMap((s) => (s.option === 'EnvironmentFile' ? s.source : [])),
     strayCheck: isTemplate ? null : strayCheck(name, file),
   };

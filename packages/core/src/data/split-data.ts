@@ -1,4 +1,3 @@
-import { groupBy } from '../runtime/group-by.ts';
 import { templateOf } from '../unit-file/unit-name.ts';
 import { currentFactsOf, dataDirectoriesOf } from './directories.ts';
 import type { UnitsWithFiles } from './directories.ts';
@@ -27,7 +26,7 @@ export function splitDataWarnings(all: UnitsWithFiles): Map<string, string> {
   });
 
   const warnings = new Map<string, string>();
-  for (const group of groupBy(uses, ({ key }) => key).values()) {
+  for (const group of Map.groupBy(uses, ({ key }) => key).values()) {
     const places = new Set(group.map(({ unit }) => placeOf(all, unit)));
     if (places.size === 1) continue;
 

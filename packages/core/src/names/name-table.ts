@@ -2,7 +2,6 @@ import type { Address } from '../model/address.ts';
 import { isRouteOnly } from '../model/route.ts';
 import { unitDnsNames } from '../options/network-name.ts';
 import { isIpAddress } from '../options/ports.ts';
-import { getOrCreate } from '../runtime/get-or-create.ts';
 
 /** One copy of a unit under one of its names. */
 interface NameEntry {
@@ -21,7 +20,8 @@ interface NameEntry {
  */
 export function buildHostNameTable(addresses: Iterable<Address>): NameEntry[] {
   const byName = new Map<string, NameEntry[]>();
-  const add = (key: string, entry: NameEntry) => getOrCreate(byName, key, () => []).push(entry);
+  const add = (key: string, entry: NameEntry) =>
+    byName.getOrInsertComputed(key, () => []).push(entry);
   for (const address of addresses) {
     const names = unitDnsNames(address.unit);
     if (names === null || isRouteOnly(address) || !isIpAddress(address.ip)) continue;

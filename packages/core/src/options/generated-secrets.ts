@@ -1,5 +1,4 @@
 import { credentialNameProblem, isProxyCredential } from '../model/credential.ts';
-import { groupBy } from '../runtime/group-by.ts';
 import { isSystemdTrue, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { parseUnitName } from '../unit-file/unit-name.ts';
@@ -28,7 +27,7 @@ export function generatedSecretsOf(file: UnitFile): GeneratedSecret[] {
     return { name, template };
   });
   const secrets: GeneratedSecret[] = [];
-  for (const [name, same] of groupBy(lines, (line) => line.name)) {
+  for (const [name, same] of Map.groupBy(lines, (line) => line.name)) {
     const template = same.map((line) => line.template).join('\n');
     const [, commonName] = /\{keypair:([\w.-]{1,64})\}/.exec(template) ?? [];
     const pair = secrets.findLast((each) => each.commonName !== undefined);

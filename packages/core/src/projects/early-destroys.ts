@@ -3,7 +3,6 @@ import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { movesUnderWay } from '../model/move.ts';
 import type { Handover, HandoverStep, ProjectRevision } from '../model/project.ts';
 import type { Unit } from '../model/unit.ts';
-import { groupBy } from '../runtime/group-by.ts';
 import { isServing } from '../status/condition.ts';
 import { isMarkedForRollback, rollingUpdateOf } from '../status/failed-change.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
@@ -117,7 +116,7 @@ class Decision implements EarlyDestroyPlan {
 
   /** Counts the units of a step that are down, and whose template loses no healthy instance by it. */
   #downOthersIn({ ends }: HandoverStep): number {
-    const groups = [...groupBy(ends, templateOrName).values()];
+    const groups = [...Map.groupBy(ends, templateOrName).values()];
     return groups.filter((names) => names.every((name) => this.#isDown(name))).flat().length;
   }
 
@@ -156,9 +155,9 @@ class Decision implements EarlyDestroyPlan {
     const isMember = (name: string): boolean =>
       groups.has(templateOrName(name)) && !this.#unwritten.has(name);
     const later = open.flatMap(({ starts }) => starts).filter(isMember);
-    const places = groupBy(later, templateOrName);
+    const places = Map.groupBy(later, templateOrName);
     const [isOpen, isLater] = [new Set(open), new Set(later)];
-    const cleared = groupBy(
+    const cleared = Map.groupBy(
       steps.flatMap((step) =>
         isOpen.has(step) ? [] : step.starts.map((name) => ({ name, step })),
       ),

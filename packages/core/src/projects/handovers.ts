@@ -2,7 +2,6 @@ import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Handover, HandoverStep, ProjectRevision } from '../model/project.ts';
 import type { Unit } from '../model/unit.ts';
 import { maxUnavailableCount } from '../options/availability.ts';
-import { groupBy } from '../runtime/group-by.ts';
 import { isServing } from '../status/condition.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { templateOrName } from '../unit-file/unit-name.ts';
@@ -14,7 +13,7 @@ import { isDroppedByRevision } from './pending-writes.ts';
  */
 export function splitHandoverStep(whole: HandoverStep): HandoverStep[] {
   const groupsIn = (names: readonly string[]): string[][] => [
-    ...groupBy(names.toSorted(), templateOrName).values(),
+    ...Map.groupBy(names.toSorted(), templateOrName).values(),
   ];
   const [ends, starts] = [groupsIn(whole.ends), groupsIn(whole.starts)];
   const count = Math.min(...[...ends, ...starts].map(({ length }) => length));
@@ -104,7 +103,7 @@ export function computeHandoverDowntime(
 ): HandoverDowntime {
   const serving = (name: string): unknown[] =>
     [...(snapshot.states.get(name)?.values() ?? [])].filter(isServing);
-  const groups = [...groupBy(ends, templateOrName).values()];
+  const groups = [...Map.groupBy(ends, templateOrName).values()];
   const cost = Math.max(0, ...groups.map((names) => names.flatMap(serving).length));
   const limits = starts.flatMap((name) => {
     const unit = wanted.units.get(name) ?? wanted.units.get(templateOrName(name));
@@ -129,7 +128,7 @@ export function makeInstanceCounter(
   wanted: Pick<ProjectRevision, 'units'> & Pick<ClusterSnapshot, 'files'>,
 ): (unit: string) => number {
   const launched = [...wanted.units].filter(([, unit]) => unit.desiredState === 'launched');
-  const groups = groupBy(launched, ([name]) => templateOrName(name));
+  const groups = Map.groupBy(launched, ([name]) => templateOrName(name));
   return (unit) =>
     unitFactsIn(wanted, unit, wanted.units.get(unit)?.hash ?? '').isGlobal
       ? machines.size

@@ -4,7 +4,6 @@ import type { ChangeFailure } from '../model/rolling-update.ts';
 import { formatUnitFailure } from '../model/exit-status.ts';
 import type { Project, ProjectRevision, RevisionUnitEntry } from '../model/project.ts';
 import type { Unit } from '../model/unit.ts';
-import { groupBy } from '../runtime/group-by.ts';
 import { rollingUpdateOf, changeFailureOfFile, blockingFailure } from '../status/failed-change.ts';
 import { formatTimeSpan } from '../text/time-span.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
@@ -75,13 +74,13 @@ function untestedFiles({ snapshot, project, scope, known, written }: Context): E
   const open = written.filter(
     ([name, unit]) => !tested.has(keyOf(name, unit.hash)) && !isBack(name, unit),
   );
-  const changed = groupBy(
+  const changed = Map.groupBy(
     scope.changed.filter(({ name }) => !parseUnitName(name).isTemplate),
     ({ name, hash }) => keyOf(name, hash),
   );
   // A unit that is not skipped will test the file, because the rollout waits for it anyway.
   const willTest = (unit: Unit): boolean => whySkipped(snapshot, unit.name)?.isFree !== false;
-  const groups = groupBy(open, ([name, { hash }]) => keyOf(name, hash));
+  const groups = Map.groupBy(open, ([name, { hash }]) => keyOf(name, hash));
   return [...groups].flatMap(([key, listed]) => {
     const instances = changed.get(key) ?? [];
     if (instances.some(willTest)) return [];

@@ -13,7 +13,6 @@ import {
 import type { UnitDependency } from '../options/dependencies.ts';
 import { hasPlacementOption } from '../options/implied-placement.ts';
 import { fleetSection, readUnitListOption } from '../options/option-values.ts';
-import { getOrCreate } from '../runtime/get-or-create.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
@@ -55,7 +54,7 @@ function dependentUnits(project: ProjectUnits): (readonly [name: string, file: U
   const parsed = new Map<string, UnitFile | null>();
   return [...project.units].flatMap(([name, { hash, desiredState }]) => {
     if (desiredState === 'inactive' || parseUnitName(name).isTemplate) return [];
-    const file = getOrCreate(parsed, hash, () =>
+    const file = parsed.getOrInsertComputed(hash, () =>
       mayDepend.test(project.files.get(hash) ?? '') ? currentFileOf(project, name) : null,
     );
     return file === null ? [] : [[name, file] as const];
@@ -124,7 +123,7 @@ class MachineGroups {
   }
 
   #groupOf(name: string): Set<string> {
-    return getOrCreate(this.#groups, name, () => new Set([name]));
+    return this.#groups.getOrInsertComputed(name, () => new Set([name]));
   }
 }
 
@@ -171,7 +170,7 @@ export function impliedDependencyLines(
 
   const groups = new MachineGroups(project);
   const add = (unit: string, section: string, name: string, value: string): void =>
-    void getOrCreate(lines, unit, () => []).push({ section, name, value });
+    void lines.getOrInsertComputed(unit, () => []).push({ section, name, value });
   const follow = (follower: string, peer: string): void => {
     const isPlaced = hasPlacementOption(currentFileOf(project, follower), follower);
     if (isPlaced || currentFactsOf(project, peer).isGlobal || groups.isBeside(peer, follower))

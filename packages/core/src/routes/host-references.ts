@@ -1,6 +1,5 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Route } from '../model/route.ts';
-import { groupBy } from '../runtime/group-by.ts';
 import { unitFactsOf, unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { withoutSurgePrefix } from '../unit-file/surge-name.ts';
 import { templateOrName, parseUnitName } from '../unit-file/unit-name.ts';
@@ -30,7 +29,7 @@ export function routeHostRefs(
   names: Iterable<string> = new Set([...snapshot.units.keys(), ...snapshot.states.keys()]),
 ): ReadonlyMap<string, readonly RouteHostRef[]> {
   const ofUnits = [...names].flatMap((name) => routeHostRefsOf(snapshot, name));
-  return groupBy([...ofUnits, ...usesOfRevisions(snapshot)], ({ host }) => host);
+  return Map.groupBy([...ofUnits, ...usesOfRevisions(snapshot)], ({ host }) => host);
 }
 
 /** Returns the routes in all files of one unit, except the files in project revisions. */

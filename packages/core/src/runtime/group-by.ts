@@ -5,12 +5,5 @@ export function groupBy<T, Key>(
   items: Iterable<T>,
   keyOf: (item: T) => Key,
 ): Map<Key, NonEmptyArray<T>> {
-  const groups = new Map<Key, NonEmptyArray<T>>();
-  for (const item of items) {
-    const key = keyOf(item);
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, [item]);
-    else group.push(item);
-  }
-  return groups;
+  return Map.groupBy(items, keyOf) as Map<Key, NonEmptyArray<T>>;
 }

@@ -1,6 +1,5 @@
 import { currentFactsOf } from '../data/directories.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
-import { groupBy } from '../runtime/group-by.ts';
 import { firstFewSentences } from '../text/first-few.ts';
 import { templateOrName } from '../unit-file/unit-name.ts';
 import { certificateExpiredOn } from './expiry-problems.ts';
@@ -112,7 +111,7 @@ export function markConsequences(
     }
   }
   const mentioned = [...links].flatMap(([effect, { isImplied }]) => (isImplied ? [] : effect));
-  const byRoot = groupBy(mentioned, rootOf);
+  const byRoot = Map.groupBy(mentioned, rootOf);
   return problems.map((problem) =>
     links.has(problem)
       ? { ...problem, partOf: rootOf(problem).key }

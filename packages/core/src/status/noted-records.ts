@@ -1,7 +1,6 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { PinNote } from '../model/machine-notes.ts';
 import { proxyCredentialPrefixes } from '../model/credential.ts';
-import { groupBy } from '../runtime/group-by.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 
 /* These functions compare the records in etcd with the notes of the machines that are present. */
@@ -57,7 +56,7 @@ export function keptCredentials(snapshot: ClusterSnapshot): KeptCredential[] {
     .filter(({ revision }) => revision <= snapshot.revision)
     .filter(({ name }) => credentials.has(name) || !name.startsWith(proxyCredentialPrefixes.issued))
     .sort((a, b) => b.revision - a.revision || a.id.localeCompare(b.id));
-  return [...groupBy(newer, ({ name }) => name)].map(([name, notes]) => ({
+  return [...Map.groupBy(newer, ({ name }) => name)].map(([name, notes]) => ({
     name,
     machines: notes.map(({ id }) => id),
     isInBackup: credentials.has(name),

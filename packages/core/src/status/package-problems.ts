@@ -1,7 +1,6 @@
 import type { Canary, PackageReport, PackageUpdates } from '../model/package-updates.ts';
 import { defaultUpdateGroup } from '../model/update.ts';
 import type { UpdateGroup } from '../model/update.ts';
-import { groupBy } from '../runtime/group-by.ts';
 import { firstFewSentences, shortList } from '../text/first-few.ts';
 import { formatTimeSpan } from '../text/time-span.ts';
 import {
@@ -122,7 +121,10 @@ export const findFailedUpgrades: ProblemFinder = ({ snapshot }) =>
   [...snapshot.packageUpdates.values()].flatMap(({ group, install, failedUpgrade }) => {
     if (install === undefined || failedUpgrade === undefined) return [];
     const { release, machines, reasons, at, isRefused } = failedUpgrade;
-    const byVersion = groupBy(machinesOfGroup(snapshot, group), ({ system }) => system?.version);
+    const byVersion = Map.groupBy(
+      machinesOfGroup(snapshot, group),
+      ({ system }) => system?.version,
+    );
     const versions = [...byVersion].map(
       ([version = '?', alike]) => `${version} on ${shortList(alike.map(({ id }) => id))}`,
     );

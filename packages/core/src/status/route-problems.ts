@@ -1,7 +1,6 @@
 import { isProxyCredential } from '../model/credential.ts';
 import { isWildcardHost } from '../model/route.ts';
 import { routeKey } from '../routes/backends.ts';
-import { getOrCreate } from '../runtime/get-or-create.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import { shortList } from '../text/first-few.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
@@ -218,7 +217,7 @@ function statusOf(evidence: ProblemEvidence): RoutesStatus {
   const { snapshot, now } = evidence;
   if (snapshot.routes.size === 0 && snapshot.proxies.size === 0)
     return { routes: [], proxyUnit: null, proxies: [], note: null };
-  return getOrCreate(statuses, evidence, () => {
+  return statuses.getOrInsertComputed(evidence, () => {
     const all = routesStatus(snapshot, now);
     return { ...all, routes: all.routes.filter(({ copies }) => copies.length > 0) };
   });

@@ -10,7 +10,6 @@ import type { CertificateCredential } from '../routes/proxy-credentials.ts';
 import { findProxyUnit } from '../routes/proxy-unit.ts';
 import type { IngressProxyUnit } from '../routes/proxy-unit.ts';
 import { routePasswordCredentials } from '../routes/route-settings.ts';
-import { groupBy } from '../runtime/group-by.ts';
 import { shortList } from '../text/first-few.ts';
 import { templateOrName } from '../unit-file/unit-name.ts';
 import { certificateStatus } from './certificate-status.ts';
@@ -64,7 +63,7 @@ export function routesStatus(snapshot: ClusterSnapshot, now: number): RoutesStat
     proxy?.ingressMachines.map((id) => proxyStatus(snapshot, proxy.unit.name, id)) ?? [];
   const refs = names.flatMap((name) => routeHostRefsOf(snapshot, name));
   const stored = refs.filter(({ source }) => source === 'unit');
-  const uses = groupBy(stored, routeKey);
+  const uses = Map.groupBy(stored, routeKey);
   const addresses = [...snapshot.addresses.values()].flatMap((of) => [...of.values()]);
   const copies = backendsByRoute(addresses);
   const findCertificate = certificateFinder(snapshot.credentials, now);

@@ -1,6 +1,5 @@
 import { currentFactsOf } from '../data/directories.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
-import { getOrCreate } from '../runtime/get-or-create.ts';
 import { shortList } from '../text/first-few.ts';
 import { withoutSurgePrefix } from '../unit-file/surge-name.ts';
 import { parseUnitName, templateOrName } from '../unit-file/unit-name.ts';
@@ -20,7 +19,7 @@ export function serviceOf(snapshot: ClusterSnapshot, unit: string): string {
 
 /** Counts the serving copies of a unit's service, with surge copies. */
 export function countServing(snapshot: ClusterSnapshot, unit: string): number {
-  const counts = getOrCreate(servingCounts, snapshot, () => {
+  const counts = servingCounts.getOrInsertComputed(snapshot, () => {
     const found = new Map<string, number>();
     for (const [name, states] of snapshot.states) {
       const service = serviceOf(snapshot, withoutSurgePrefix(name));

@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from 'node:util';
-import { getOrCreate } from '../runtime/get-or-create.ts';
 import { hasAutoPort } from './auto-port.ts';
 import { hashUnitFile } from './parser.ts';
 import type { UnitFile, UnitOption } from './parser.ts';
@@ -49,7 +48,7 @@ export function changedOptions(before: UnitFile, after: UnitFile): ChangedOption
     const { section, name } = option;
     const restarts = isForRuntime(option) || (changesAuto && keyOf(option) === keyOf(autoOption));
     const empty = { section, name, before: [], after: [], needsRestart: restarts };
-    return getOrCreate(all, keyOf(option), () => empty);
+    return all.getOrInsertComputed(keyOf(option), () => empty);
   };
   for (const option of after.options) entryOf(option).after.push(option.value);
   for (const option of before.options) entryOf(option).before.push(option.value);

@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto';
 import { UnitFileSyntaxError } from '../runtime/errors.ts';
-import { groupBy } from '../runtime/group-by.ts';
 import { maxUnitFileBytes, optionSize } from './size-limits.ts';
 
 /**
@@ -35,7 +34,7 @@ export function parseUnitFile(text: string): UnitFile {
   const options: UnitOption[] = [];
   for (const { section, name, value } of optionsWithLineNumbers(text))
     options.push({ section, name, value });
-  return { options: [...groupBy(options, sectionOf).values()].flat() };
+  return { options: [...Map.groupBy(options, sectionOf).values()].flat() };
 }
 
 /**
@@ -71,7 +70,7 @@ function refuseFarTooLarge(size: number, line: number): void {
 
 /** Returns the normalised text. This is what muster hashes, stores, shows and gives to systemd. */
 export function serializeUnitFile(file: UnitFile): string {
-  return [...groupBy(file.options, sectionOf)]
+  return [...Map.groupBy(file.options, sectionOf)]
     .map(([section, options]) =>
       [`[${section}]`, ...options.map((option) => `${option.name}=${option.value}`), ''].join('\n'),
     )

@@ -8,7 +8,6 @@ import type {
   SoakFault,
 } from '../model/package-updates.ts';
 import { defaultUpdateGroup } from '../model/update.ts';
-import { getOrCreate } from '../runtime/get-or-create.ts';
 import { shortList } from '../text/first-few.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { isSurgeName } from '../unit-file/surge-name.ts';
@@ -161,7 +160,7 @@ export function unexercisedServices(
     if (!hosts.some((id) => members.has(id)) || unitFactsIn(snapshot, name, hash).endsWhenDone)
       continue;
     const service = templateOrName(name);
-    getOrCreate(services, service, () => []).push(name);
+    services.getOrInsertComputed(service, () => []).push(name);
     if (hosts.includes(canary.machine) && !isExcused(canary, name)) exercised.add(service);
   }
   for (const service of exercised) services.delete(service);

@@ -1,5 +1,3 @@
-import { groupBy } from '@muster/core/runtime/group-by';
-
 /** A compiled program or library in a bundle. */
 export interface ProgramFile {
   readonly path: string;
@@ -46,7 +44,9 @@ export function findForeignPrograms(
     /^.*(?:node_modules|site-packages)\/[^/]+/.exec(path)?.[0].replace(/^.*node_modules\//, '') ??
     '';
   // fsevents is an optional part of many tools, which load it only on macOS.
-  const groups = [...groupBy(programs, libraryOf)].filter(([library]) => library !== 'fsevents');
+  const groups = [...Map.groupBy(programs, libraryOf)].filter(
+    ([library]) => library !== 'fsevents',
+  );
   const fits = ({ platform }: ProgramFile): boolean =>
     !['macOS', 'Windows'].includes(platform) &&
     (architectures.length === 0 || architectures.includes(platform));

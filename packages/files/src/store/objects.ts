@@ -1,6 +1,5 @@
 import { rm } from 'node:fs/promises';
 import type { FileEntry } from '@muster/core/files/manifest';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { splitDiskBatches, diskBatchLimits } from '../disk/disk.ts';
 import type { DiskIoThread } from '../disk/disk.ts';
 import type { FileSliceWrite, MtimeUpdate } from '../disk/operations.ts';
@@ -172,7 +171,9 @@ export class ContentAddressedStore {
 
 async function withoutDuplicates(files: readonly FileEntry[]): Promise<FileEntry[]> {
   const byName = new Map<string, FileEntry>();
-  await forEachInSlices(files, (file) => getOrCreate(byName, contentFileName(file), () => file));
+  await forEachInSlices(files, (file) =>
+    byName.getOrInsertComputed(contentFileName(file), () => file),
+  );
   return [...byName.values()];
 }
 

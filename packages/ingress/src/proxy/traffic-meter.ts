@@ -10,8 +10,6 @@ import { isIpAddress } from '@muster/core/options/ports';
 import { routeKey } from '@muster/core/routes/backends';
 import type { Clock } from '@muster/core/runtime/clock';
 import { Mutex } from '@muster/core/runtime/concurrency';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import type { CounterRow, WorkerCounters } from '../haproxy/counters.ts';
 import { addressKey, backendNameOf, backendServerName } from '../haproxy/tables.ts';
@@ -148,7 +146,7 @@ export class TrafficMeter implements LocalTraffic {
     this.#sampledAt = now;
     for (const { backend, address, counts } of increases) {
       if (address !== null) continue;
-      const series = getOrCreate(this.#routes, backend, () => new TrafficSeries());
+      const series = this.#routes.getOrInsertComputed(backend, () => new TrafficSeries());
       series.add(counts, now, trafficHistoryMinutes);
     }
     this.#countCopies(increases, now);
@@ -162,7 +160,7 @@ export class TrafficMeter implements LocalTraffic {
 
   #findFailingRoutes(increases: readonly Increase[], now: number): void {
     const ofRoutes = increases.filter(({ address }) => address === null);
-    const byBackend = groupBy(ofRoutes, ({ backend }) => backend);
+    const byBackend = Map.groupBy(ofRoutes, ({ backend }) => backend);
     const up = [...this.#copies.values()].filter(({ address }) => address.isUp);
     const served = new Set(up.flatMap(({ address }) => address.routes ?? []).map(routeKey));
     const streaks = new Map<string, ErrorStreak>();
@@ -187,7 +185,7 @@ export class TrafficMeter implements LocalTraffic {
   #countCopies(increases: readonly Increase[], now: number): void {
     const records = this.#state.records();
     if (typeof records === 'string') return;
-    const byServer = groupBy(increases, ({ address }) => address);
+    const byServer = Map.groupBy(increases, ({ address }) => address);
     const before = this.#copies;
     this.#copies = new Map();
     for (const address of records.addresses.records.values()) {

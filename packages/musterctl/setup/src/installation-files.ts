@@ -11,7 +11,6 @@ import {
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { Header } from 'tar/core/raw';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { version } from '@muster/core/runtime/version';
 import { describeFsError } from '@muster/project-files/disk/file-problem';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
@@ -74,7 +73,7 @@ export function ownPackage(scratch: string, say: (line: string) => void): Instal
   return {
     version: version.replace('-', '~'),
     architectures: ['amd64', 'arm64'],
-    filesFor: (architecture) => getOrCreate(files, architecture, () => gather(architecture)),
+    filesFor: (architecture) => files.getOrInsertComputed(architecture, () => gather(architecture)),
   };
 }
 

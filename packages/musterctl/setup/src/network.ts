@@ -1,7 +1,6 @@
 import { isIP } from 'node:net';
 import { isPublicAddress } from '@muster/core/model/firewall';
 import { autoPortRange, secretPortRange } from '@muster/core/model/route';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { apiPort } from '@muster/trust/names';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { addressCandidates, intactMembershipOf, isNewHost, refuse } from './plan.ts';
@@ -155,7 +154,7 @@ async function blockedFrom(caller: PlannedHost, machines: readonly Machine[], ha
   );
   const failed = attempts.filter(({ target }) => !reached.has(target));
   return Array.from(
-    groupBy(failed, ({ machine }) => machine),
+    Map.groupBy(failed, ({ machine }) => machine),
     ([machine, own]) => {
       const { shown, address, role, named } = machine;
       const ports = own.map(({ port }) => port);

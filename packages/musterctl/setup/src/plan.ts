@@ -2,7 +2,6 @@ import { tunnelPackages } from '@muster/core/model/encryption';
 import { isPublicAddress } from '@muster/core/model/firewall';
 import { isUnsupportedVersion, previousRelease } from '@muster/core/model/releases';
 import { isSupportedHaproxy } from '@muster/core/routes/proxy-unit';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { manualPage } from '@muster/core/runtime/manual';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { HostFacts, Member, Role } from './probe.ts';
@@ -126,7 +125,7 @@ export function chooseFirstServer<T extends HostFacts>(
       : (servers.find((host) => host === begun) ?? servers[0]);
   refuseIfAny([
     ...hosts.flatMap((host) => hostProblems(host, wishes).map((text) => `${host.shown} ${text}`)),
-    ...[...groupBy(hosts, ({ id }) => id)]
+    ...[...Map.groupBy(hosts, ({ id }) => id)]
       .filter(([id, same]) => id !== '' && same.length > 1)
       .map(([, same]) => `${names(same)} have the same machine ID: ${newIdRemedy}`),
     ...(members.length === 0 ? foundingProblems(hosts, wishes) : memberProblems(hosts, wishes)),
@@ -191,7 +190,7 @@ function foundingProblems(
 
 function memberProblems(hosts: readonly HostFacts[], { name, logins }: SetupWishes): string[] {
   const members = hosts.filter((host) => intactMembershipOf(host) !== null);
-  const clusters = [...groupBy(members, (host) => intactMembershipOf(host)?.cluster ?? '')];
+  const clusters = [...Map.groupBy(members, (host) => intactMembershipOf(host)?.cluster ?? '')];
   const remedy = 'leave it out, or run "musterctl leave" there';
   const [[cluster, own] = ['', []], ...others] = clusters;
   if (others.length > 0)

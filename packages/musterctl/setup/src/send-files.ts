@@ -1,7 +1,6 @@
 import { hash } from 'node:crypto';
 import { forEachLimited } from '@muster/core/runtime/concurrency';
 import { messageOf } from '@muster/core/runtime/errors';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { TransferProgress } from '@muster/cli-base/output/transfer-progress';
 import type { StepReporter } from './host-steps.ts';
@@ -30,7 +29,7 @@ const parallelHosts = 8;
 
 /** Uploads muster's files to one host of each architecture, which passes them on to the others. */
 export async function sendFiles(hosts: readonly PlannedHost[], sending: Sending): Promise<void> {
-  for (const [architecture, group] of groupBy(hosts, (host) => host.architecture)) {
+  for (const [architecture, group] of Map.groupBy(hosts, (host) => host.architecture)) {
     const files = Array.from(sending.source.filesFor(architecture), ([name, content]) => ({
       name,
       content,

@@ -1,4 +1,3 @@
-import { groupBy } from '@muster/core/runtime/group-by';
 import { proxyPortsOf, takenPortProblems } from './plan.ts';
 import type { ClusterFacts, HostPlan } from './plan.ts';
 
@@ -61,7 +60,7 @@ function osReleaseWarnings(hosts: readonly HostPlan[], { releases = [] }: Cluste
     ...unnamed,
   ].filter(({ release }) => release !== '');
 
-  const groups = [...groupBy(machines, ({ release }) => release)].map(
+  const groups = [...Map.groupBy(machines, ({ release }) => release)].map(
     ([release, same]) => `${release} on ${same.map(({ hostname }) => hostname).join(', ')}`,
   );
   if (groups.length < 2) return [];
@@ -89,7 +88,7 @@ function deadServerWarnings(hosts: readonly HostPlan[], { servers }: ClusterFact
 }
 
 function hostnameWarnings(hosts: readonly HostPlan[], otherNames: readonly string[]): string[] {
-  return [...groupBy(hosts, ({ hostname }) => hostname)].flatMap(([hostname, same]) => {
+  return [...Map.groupBy(hosts, ({ hostname }) => hostname)].flatMap(([hostname, same]) => {
     const owners = same.map(({ shown }) => shown);
     if (otherNames.includes(hostname)) owners.push('another machine');
     if (owners.length < 2) return [];

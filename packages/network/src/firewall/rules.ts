@@ -1,6 +1,5 @@
 import { isIpNetwork } from '@muster/core/options/networks';
 import type { PortClaim } from '@muster/core/options/ports';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { ports as musterPorts } from '@muster/host/config/membership';
 import { addressRules, nftBlock, tableScripts, withSet } from '../nftables/script.ts';
 import type { TablePair } from '../nftables/script.ts';
@@ -28,7 +27,7 @@ export function firewallScripts({
   etcdClients = [],
 }: FirewallRules): TablePair<string> {
   const needsTracking = closed.some(({ protocol }) => protocol !== 'tcp');
-  const drops = [...groupBy(closed, matchOf)].flatMap(([match, ports]) =>
+  const drops = [...Map.groupBy(closed, matchOf)].flatMap(([match, ports]) =>
     withSet(match, [...new Set(ports.map(({ port }) => `${port}`))].sort(), 'drop'),
   );
   const rules = [

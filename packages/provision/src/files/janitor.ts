@@ -2,7 +2,6 @@ import { isSpareBundleCopy } from '@muster/core/model/bundle';
 import type { Digest } from '@muster/core/model/bundle';
 import { Mutex } from '@muster/core/runtime/concurrency';
 import { tryOrNull } from '@muster/core/runtime/errors';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import { untilAborted } from '@muster/core/runtime/signals';
 import type { BundleAnnouncer } from './announcer.ts';
@@ -54,7 +53,7 @@ export class BundleJanitor {
 
   /** Protects a bundle from removal while `work` runs, and for `claimMs` afterwards. */
   async claim<T>(digest: Digest, work: () => Promise<T>): Promise<T> {
-    const claim = getOrCreate(this.#claims, digest, () => ({ open: 0, endedAt: 0 }));
+    const claim = this.#claims.getOrInsertComputed(digest, () => ({ open: 0, endedAt: 0 }));
     claim.open += 1;
     try {
       await this.#removals.get(digest);
@@ -81,7 +80,7 @@ export class BundleJanitor {
     if (bundles === null) return;
     for (const digest of this.#recorded) {
       if (bundles.has(digest)) continue;
-      getOrCreate(this.#claims, digest, () => ({ open: 0, endedAt: 0 })).endedAt = -Infinity;
+      this.#claims.getOrInsertComputed(digest, () => ({ open: 0, endedAt: 0 })).endedAt = -Infinity;
     }
     this.#recorded = new Set(bundles.keys());
   }

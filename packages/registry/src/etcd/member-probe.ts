@@ -1,6 +1,5 @@
 import { createConnection } from 'node:net';
 import type { EtcdMember } from '@muster/core/model/update';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { Etcd3, IMember } from 'etcd3';
 import type { MemberLocation, EtcdMemberDirectory } from '../store/store.ts';
 import { translateEtcdError } from './etcd-errors.ts';
@@ -110,7 +109,8 @@ export class EtcdMemberPinger implements EtcdMemberDirectory {
     if (this.#silent.size > 0) this.#generation -= 1;
     const generation = this.#generation;
     return {
-      connect: (url) => getOrCreate(clients, url, () => this.#options.connect(url, generation)),
+      connect: (url) =>
+        clients.getOrInsertComputed(url, () => this.#options.connect(url, generation)),
       close: () => {
         for (const client of clients.values()) client.close();
       },

@@ -2,7 +2,6 @@ import type { ChangeBatch, RecordChange } from '@muster/core/interfaces/history'
 import type { Revision } from '@muster/core/model/unit';
 import { backoffMs } from '@muster/core/runtime/backoff';
 import { StoreUnavailableError } from '@muster/core/runtime/errors';
-import { groupBy } from '@muster/core/runtime/group-by';
 import type { ParsedKeyOf, EtcdKeyBuilder } from '../records/keys.ts';
 import type { RecordKind, RecordOf } from '../records/kind.ts';
 import { recordKinds } from '../records/kinds.ts';
@@ -74,7 +73,7 @@ export class ChangeStream {
     try {
       for (let read = await reader.next(); read !== null; read = await reader.next()) {
         this.#failures = 0;
-        for (const [revision, transaction] of groupBy(read.events, eventRevision)) {
+        for (const [revision, transaction] of Map.groupBy(read.events, eventRevision)) {
           const batch = await this.#decode(revision, transaction);
           if (batch === null) return;
           yield batch;

@@ -1,5 +1,4 @@
 import type { Revision } from '@muster/core/model/unit';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { AlarmAction, AlarmType } from 'etcd3';
 import type { Etcd3 } from 'etcd3';
 import type { EtcdStore } from '../etcd/etcd-store.ts';
@@ -60,7 +59,7 @@ export class EtcdMaintenance {
 
   /** Like `status`, but joins a call that is under way. The response may thus predate this call. */
   sharedStatus(endpoint: string): Promise<MemberStatus> {
-    return getOrCreate(this.#pending, endpoint, () =>
+    return this.#pending.getOrInsertComputed(endpoint, () =>
       this.status(endpoint).finally(() => this.#pending.delete(endpoint)),
     );
   }

@@ -9,7 +9,6 @@ import type {
 import { attemptSteps } from '@muster/core/model/sync-attempt';
 import type { SyncAttempt } from '@muster/core/model/sync-attempt';
 import { desiredStates } from '@muster/core/model/unit';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { parseRecord } from '@muster/core/text/json-fields';
 import type { JsonFields, ParseResult } from '@muster/core/text/json-fields';
 import type { StoredKey } from '../store/store.ts';
@@ -125,7 +124,7 @@ export function parseProjectRevision(
 /** Groups the planned units by machine, which keeps the record small. Undefined if empty. */
 function byMachine(planned: ReadonlyMap<string, string>): object | undefined {
   if (planned.size === 0) return undefined;
-  const machines = groupBy(planned, ([, machine]) => machine);
+  const machines = Map.groupBy(planned, ([, machine]) => machine);
   return objectOf(machines, (entries) => ({ units: entries.map(([unit]) => unit) }));
 }
 

@@ -10,7 +10,6 @@ import type {
   ErrorCheck,
   RollingRequestGroup,
 } from '@muster/core/model/rolling-update';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { parseRecord } from '@muster/core/text/json-fields';
 import type { ParseResult } from '@muster/core/text/json-fields';
 import { escapeControls } from '@muster/core/text/printable';
@@ -50,7 +49,7 @@ const readFailures = field.objects<ChangeFailure>({
 export function encodeRollingUpdate(change: RollingUpdateFields, nonce: string): string {
   const { lastHealthy, requests, failures, trials, forgiven } = change;
   // Thousands of instances can share a unit file, so each hash is stored once with its units.
-  const files = [...groupBy([...lastHealthy], ([, hash]) => hash)].map(([hash, entries]) => {
+  const files = [...Map.groupBy([...lastHealthy], ([, hash]) => hash)].map(([hash, entries]) => {
     return { hash, units: entries.map(([unit]) => unit) };
   });
   return JSON.stringify({ good: files, requests, failures, trials, forgiven, nonce });

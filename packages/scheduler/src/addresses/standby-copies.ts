@@ -1,8 +1,6 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { Assignment } from '@muster/core/model/assignment';
 import type { Unit } from '@muster/core/model/unit';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { blockingFailure, rollingUpdateOf } from '@muster/core/status/failed-change';
 import { surgeSourceHash } from '@muster/core/unit-facts/surge-file';
 import { isSurgeName, surgeNameOf, withoutSurgePrefix } from '@muster/core/unit-file/surge-name';
@@ -43,7 +41,9 @@ export class StandbyMarker {
     const { unit, routes } = address;
     if (routes === undefined || !this.#takesPart(unit)) return address;
     const group = templateOrName(withoutSurgePrefix(unit));
-    const serving = getOrCreate(this.#serving, group, () => servingVersions(this.#model, group));
+    const serving = this.#serving.getOrInsertComputed(group, () =>
+      servingVersions(this.#model, group),
+    );
     // `servingVersions` judges a copy by its assigned file, so that file has to serve as well.
     const { running, assigned } = versionsOf(this.#model, address);
     const serves = serving.has(running) && serving.has(assigned);
@@ -60,7 +60,7 @@ export class StandbyMarker {
     const unit = snapshot.units.get(name);
     if (unit === undefined || removalOf(snapshot, unit) === 'never') return false;
     const group = templateOrName(name);
-    return getOrCreate(this.#updating, group, () =>
+    return this.#updating.getOrInsertComputed(group, () =>
       instancesOf(this.#model, group).some((each) => isInBlueGreenUpdate(snapshot, each)),
     );
   }
@@ -83,7 +83,7 @@ function servingVersions(model: Model, group: string): ReadonlySet<string> {
   const [last] =
     remaining.length > 0 ? [] : launched.toSorted((a, b) => revisionOf(b) - revisionOf(a));
   const deciding = last ? launched.filter(({ hash }) => hash === last.hash) : remaining;
-  const byTarget = groupBy(deciding, ({ hash }) => hash);
+  const byTarget = Map.groupBy(deciding, ({ hash }) => hash);
   const intended = new Set(
     [...byTarget].flatMap(([target, units]) => intendedVersions(model, target, units, launched)),
   );
@@ -148,7 +148,7 @@ function fallbackVersion(
     .flatMap((name) => [...(snapshot.assignments.get(name)?.values() ?? [])])
     .flatMap((copy) => (copy.role === 'successor' ? [] : (addressOf(model, copy) ?? [])));
   const usable = all.filter(all.some(({ isUp }) => isUp) ? (a) => a.isUp : (a) => a.isFailing);
-  const byVersion = groupBy(usable, (address) => versionsOf(model, address).running);
+  const byVersion = Map.groupBy(usable, (address) => versionsOf(model, address).running);
   if (byVersion.size < 2 || [...byVersion.keys()].some((hash) => intended.has(hash))) return null;
   const isActive = ({ unit, machine }: CopyAddressFields): boolean => {
     const stored = snapshot.addresses.get(unit)?.get(machine);
@@ -175,7 +175,7 @@ function versionsOf(
 /** Returns the one hash that most running copies have, or most copies if none runs. */
 function commonestVersion(model: Model, copies: readonly Assignment[]): string[] {
   const running = copies.filter(({ unit, machine }) => isRunning(model, unit, machine));
-  const groups = groupBy(running.length > 0 ? running : copies, ({ hash }) => hash);
+  const groups = Map.groupBy(running.length > 0 ? running : copies, ({ hash }) => hash);
   const [largest] = [...groups].sort(([, a], [, b]) => b.length - a.length);
   return largest === undefined ? [] : [largest[0]];
 }

@@ -1,5 +1,4 @@
 import { parseMachineOf } from '@muster/core/options/machine-of';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { stronglyConnectedComponents } from '@muster/core/runtime/strongly-connected';
 import { compileGlob } from '@muster/core/text/glob';
 import type { Glob } from '@muster/core/text/glob';
@@ -57,7 +56,7 @@ export class MachineOfGraph {
 
   #matchesOf(word: string): readonly string[] {
     if (parseMachineOf(word).type === 'name') return [word];
-    return getOrCreate(this.#otherMatches, word, () => {
+    return this.#otherMatches.getOrInsertComputed(word, () => {
       const glob = compileGlob(word);
       return [...this.#wanted].filter((name) => glob.matches(name));
     });

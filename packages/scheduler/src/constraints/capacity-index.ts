@@ -1,4 +1,3 @@
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import { lacksResources } from '../hosts/host-resources.ts';
@@ -80,7 +79,7 @@ export class CapacityIndex {
   }
 
   #kindOf(resourceKey: string): Kind {
-    return getOrCreate(this.#kinds, resourceKey, () => {
+    return this.#kinds.getOrInsertComputed(resourceKey, () => {
       if (this.#kinds.size >= maxKinds) this.#kinds.clear();
       return { refusedAt: new Uint32Array(this.#freed.length), fullAt: -1, cachedReasons: null };
     });

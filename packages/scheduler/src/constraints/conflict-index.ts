@@ -1,4 +1,3 @@
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { Glob } from '@muster/core/text/glob';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
@@ -81,7 +80,7 @@ export class ConflictIndex {
 
   #ownersOf(glob: Glob): Counts {
     if (glob.literal === null) return this.#use(glob).owners;
-    return getOrCreate(this.#ownersByName, glob.literal, () => new Map());
+    return this.#ownersByName.getOrInsertComputed(glob.literal, () => new Map());
   }
 
   #use(glob: Glob): Use {

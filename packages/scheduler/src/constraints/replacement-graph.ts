@@ -1,4 +1,3 @@
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { stronglyConnectedComponents } from '@muster/core/runtime/strongly-connected';
 import type { Glob } from '@muster/core/text/glob';
 import { parseUnitName } from '@muster/core/unit-file/unit-name';
@@ -44,7 +43,7 @@ export class ReplacementGraph {
   /** Returns the units that replace this one. The result is cached: each machine check needs it. */
   replacersOf(unit: string): readonly UnitSpec[] {
     if (this.replacers.length === 0) return [];
-    return getOrCreate(this.#replacersOf, unit, () => this.#findReplacersOf(unit));
+    return this.#replacersOf.getOrInsertComputed(unit, () => this.#findReplacersOf(unit));
   }
 
   /** Has to be called when a unit is gone, to clear its cache. */
@@ -62,7 +61,9 @@ export class ReplacementGraph {
 
   #add(glob: Glob, replacer: UnitSpec): void {
     if (glob.literal !== null) return this.#byName.set(glob.literal, replacer, true);
-    getOrCreate(this.#byGlob, glob.pattern, () => ({ glob, users: [] })).users.push(replacer);
+    this.#byGlob
+      .getOrInsertComputed(glob.pattern, () => ({ glob, users: [] }))
+      .users.push(replacer);
   }
 
   #areInCycle(a: string, b: string): boolean {

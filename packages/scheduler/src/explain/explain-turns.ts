@@ -1,5 +1,4 @@
 import type { PlacementExplainer } from '@muster/core/interfaces/explainer';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { hasFailedOn, hasReachedDesiredState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { decideMove, updatedAffinityGroupOf } from '../moves/decide-move.ts';
@@ -60,7 +59,10 @@ export function explainTurnWaits(
     waiting.map((name) => {
       const blocker = blockers.get(name);
       if (blocker === undefined) return [name, { reason: 'it is next', isStuck: false }];
-      return [name, getOrCreate(evaluated, blocker, () => explainBlocker(situation, blocker))];
+      return [
+        name,
+        evaluated.getOrInsertComputed(blocker, () => explainBlocker(situation, blocker)),
+      ];
     }),
   );
 }

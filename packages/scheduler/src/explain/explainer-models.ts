@@ -3,7 +3,6 @@ import type {
   ChangeTracker,
   ClusterSnapshot,
 } from '@muster/core/interfaces/cluster-view';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { Model } from '../model/model.ts';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import { allRecordsAsChanged, IncrementalModel } from '../planner/incremental-model.ts';
@@ -22,7 +21,7 @@ export class ExplainerModels {
   }
 
   specsOf({ units }: ClusterSnapshot): UnitSpecCache {
-    return getOrCreate(this.#specs, units, () => new Map());
+    return this.#specs.getOrInsertComputed(units, () => new Map());
   }
 
   /** Calls `act` with the model of the snapshot, and then undoes its changes to the model. */

@@ -6,7 +6,6 @@ import type {
 } from '@muster/core/interfaces/explainer';
 import { isHolder } from '@muster/core/model/assignment';
 import type { Unit } from '@muster/core/model/unit';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { summarizeRefusals } from '@muster/core/text/group-reasons';
 import { isWanted } from '../hosts/unit-status.ts';
 import { assignmentVerdicts, explainUnit, pendingReason } from './explain-unit.ts';
@@ -33,12 +32,14 @@ export function createExplainer(changesOf: ChangeTracker = () => null): Placemen
   const outcomes = new WeakMap<ClusterSnapshot, DryRun>();
   const pendingOf = new WeakMap<ClusterSnapshot, readonly PendingUnit[]>();
   const outcomeOf = (snapshot: ClusterSnapshot, model: Model): DryRun =>
-    getOrCreate(outcomes, snapshot, () => model.index.tentatively(() => dryRunFor(model, [])));
+    outcomes.getOrInsertComputed(snapshot, () =>
+      model.index.tentatively(() => dryRunFor(model, [])),
+    );
   return {
     explain: (snapshot, unit) =>
       models.use(snapshot, (model) => explainUnit(dryRunFor(model, [unit]), unit)),
     pending: (snapshot) =>
-      getOrCreate(pendingOf, snapshot, () => {
+      pendingOf.getOrInsertComputed(snapshot, () => {
         const units = unitsWithoutMachine(snapshot);
         if (units.length === 0) return [];
         return models.use(snapshot, (model) => pendingUnits(outcomeOf(snapshot, model), units));

@@ -1,5 +1,4 @@
 import { metadataValue } from '@muster/core/options/metadata-expression';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { compileGlob } from '@muster/core/text/glob';
 import type { Glob } from '@muster/core/text/glob';
 import { templateOf } from '@muster/core/unit-file/unit-name';
@@ -26,7 +25,7 @@ class GroupCount {
 
   /** Counts the units for each value of a metadata key. Hosts without the key are left out. */
   by(key: string): ReadonlyMap<string, number> {
-    return getOrCreate(this.#byKey, key, () => {
+    return this.#byKey.getOrInsertComputed(key, () => {
       const counts = new Map<string, number>();
       for (const [host, units] of this.#byHost) {
         const value = metadataValue(host.metadata, key);
@@ -158,7 +157,7 @@ export class UnitsPerHostByGroup {
     if (this.#templates === null) return;
     const template = templateOf(name);
     if (template === null) return;
-    const group = getOrCreate(this.#templates, template, () => new GroupCount());
+    const group = this.#templates.getOrInsertComputed(template, () => new GroupCount());
     group.change(host, by);
     if (group.isEmpty) this.#templates.delete(template);
   }

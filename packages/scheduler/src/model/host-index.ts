@@ -1,6 +1,5 @@
 import type { PlacementRefusal } from '@muster/core/interfaces/explainer';
 import { metadataValue } from '@muster/core/options/metadata-expression';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { machineMismatch } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host, HostChangeListener } from '../hosts/host.ts';
@@ -176,7 +175,7 @@ export class HostIndex implements HostChangeListener {
 
   /** The values of a metadata key on hosts that take new units. */
   valuesOf(key: string): ReadonlySet<string> {
-    return getOrCreate(this.#values, key, () => {
+    return this.#values.getOrInsertComputed(key, () => {
       if (this.#values.size >= maxKinds) this.#values.clear();
       return new Set(this.#schedulable.flatMap((host) => metadataValue(host.metadata, key) ?? []));
     });
@@ -188,7 +187,7 @@ export class HostIndex implements HostChangeListener {
    * @param of - must depend only on the metadata of the host
    */
   minimum(what: string, of: (host: Host) => number): number {
-    return getOrCreate(this.#minimums, what, () => {
+    return this.#minimums.getOrInsertComputed(what, () => {
       if (this.#minimums.size >= maxKinds) this.#minimums.clear();
       return this.#schedulable.reduce((least, host) => Math.min(least, of(host)), Infinity);
     });
@@ -204,7 +203,7 @@ export class HostIndex implements HostChangeListener {
 
   /** Returns an array with a 1 at the rank of each host that suits the unit. Null if none does. */
   #suitableFor(unit: UnitSpec): Uint8Array | null {
-    return getOrCreate(this.#suitable, unit.machineKey, () => {
+    return this.#suitable.getOrInsertComputed(unit.machineKey, () => {
       const suitable = Uint8Array.from(this.#schedulable, (host) =>
         machineMismatch(unit, host) === null ? 1 : 0,
       );

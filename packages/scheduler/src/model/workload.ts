@@ -5,7 +5,6 @@ import type { RemovalPolicy } from '@muster/core/model/project';
 import { waitsForTurn } from '@muster/core/model/rolling-update';
 import type { Unit } from '@muster/core/model/unit';
 import { currentProjectRevision, isDroppedByRevision } from '@muster/core/projects/pending-writes';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { blockingFailure, rollingUpdateOf } from '@muster/core/status/failed-change';
 import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import { holderOf } from '../hosts/unit-status.ts';
@@ -44,8 +43,8 @@ const classified = new WeakMap<Model, Map<string, Workload>>();
 
 /** Classifies the instances of a template, or a single unit, at most once for each model. */
 export function workloadOf(model: Model, name: string): Workload {
-  const known = getOrCreate(classified, model, () => new Map());
-  return getOrCreate(known, name, () => classify(model, name));
+  const known = classified.getOrInsertComputed(model, () => new Map());
+  return known.getOrInsertComputed(name, () => classify(model, name));
 }
 
 function classify(model: Model, name: string): Workload {

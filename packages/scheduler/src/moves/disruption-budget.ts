@@ -1,7 +1,6 @@
 import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { maxUnavailableCount } from '@muster/core/options/availability';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { templateOf } from '@muster/core/unit-file/unit-name';
 import { hasClients, healthStatusOn, isLaunched, isRunning } from '../hosts/unit-status.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -209,7 +208,7 @@ export class DisruptionBudget {
 
   /** Omits copies on machines without an agent, which get no turn and must not block others. */
   #copiesOf(name: string): Group {
-    return getOrCreate(this.#groups, copyKey(name, null), () => {
+    return this.#groups.getOrInsertComputed(copyKey(name, null), () => {
       const model = this.#model;
       const copies = holderAssignmentsOf(model.snapshot, name).filter((copy) =>
         isSchedulable(model.hosts.get(copy.machine)),

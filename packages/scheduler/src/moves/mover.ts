@@ -1,6 +1,5 @@
 import type { MaintenanceTask, Maintenance } from '@muster/core/model/maintenance';
 import type { RequestedMove, StartedMove } from '@muster/core/model/move';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { Host } from '../hosts/host.ts';
 import type { Model } from '../model/model.ts';
 import type { MoveState, Plan } from '../placement/plan.ts';
@@ -162,7 +161,7 @@ class Mover {
   }
 
   #noteFailure(machine: string, { units, failure }: FailedMove): void {
-    const failed = getOrCreate(this.#failed, machine, () => new Map());
+    const failed = this.#failed.getOrInsertComputed(machine, () => new Map());
     for (const name of units) failed.set(name, failure);
   }
 

@@ -1,5 +1,4 @@
 import { metadataValue } from '@muster/core/options/metadata-expression';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { compileGlob } from '@muster/core/text/glob';
 import type { Glob } from '@muster/core/text/glob';
 import { templateOf } from '@muster/core/unit-file/unit-name';
@@ -90,7 +89,7 @@ export class ReversePreferences {
   #termOf(
     asked: Pick<PreferenceTerm, 'field' | 'key'> & { readonly of: readonly string[] | string },
   ): PreferenceTerm {
-    return getOrCreate(this.#terms, JSON.stringify(asked), () => {
+    return this.#terms.getOrInsertComputed(JSON.stringify(asked), () => {
       const { field, key, of } = asked;
       const term: PreferenceTerm = { field, key, nearby: new Map() };
       // The new preference may be about any unit in the cache.
@@ -102,7 +101,7 @@ export class ReversePreferences {
   }
 
   #termsFor(name: string): readonly PreferenceTerm[] {
-    return getOrCreate(this.#termsByUnit, name, () => [
+    return this.#termsByUnit.getOrInsertComputed(name, () => [
       ...this.#byTemplate.of(templateOf(name) ?? ''),
       // A unit that matches several patterns of a preference counts once.
       ...new Set(this.#byGlob.matching(name).map(({ term }) => term)),

@@ -8,7 +8,6 @@ import type {
   RollingRequestGroup,
 } from '@muster/core/model/rolling-update';
 import type { Unit } from '@muster/core/model/unit';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { findBlockingFailure, changeFailureOfFile } from '@muster/core/status/failed-change';
 import { keptCopiesOf } from '@muster/core/status/kept-copies';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
@@ -179,7 +178,7 @@ function lastHealthyVersions(
 ): Map<string, string> {
   const copies = [...waiting, ...updated].map(({ copy }) => copy);
   const working = new Set(
-    [...groupBy(copies, ({ hash }) => hash)].flatMap(([hash, same]) => {
+    [...Map.groupBy(copies, ({ hash }) => hash)].flatMap(([hash, same]) => {
       const known = same.filter(
         ({ unit, machine }) => upToDateState(model, unit, machine) !== null,
       );

@@ -23,7 +23,6 @@ import { rolloutScope } from '@muster/core/projects/rollout-scope';
 import type { RolloutScope } from '@muster/core/projects/rollout-scope';
 import { removalProgress, unitProgress } from '@muster/core/projects/unit-progress';
 import { pinnedTagsIn } from '@muster/core/quadlet/pinned-images';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { isServing } from '@muster/core/status/condition';
 import {
   isInUnfinishedChange,
@@ -291,7 +290,7 @@ function readinessOf(
       timer.hasLasted(snapshot, { unit: unit.name, machine }, canaryMs),
     );
   };
-  for (const group of groupBy(canaries, ({ name }) => templateOrName(name)).values()) {
+  for (const group of Map.groupBy(canaries, ({ name }) => templateOrName(name)).values()) {
     if (!group.some(hasLasted)) for (const { name } of group) unavailable.add(name);
   }
   const wakeAt = timer.deadlines.reduce((first, at) => Math.min(first, at), Infinity);

@@ -7,7 +7,6 @@ import type { RouteHostRef } from '@muster/core/routes/host-references';
 import { certificateFinder } from '@muster/core/routes/proxy-credentials';
 import type { CertificateCredential } from '@muster/core/routes/proxy-credentials';
 import { strictestAccessRules } from '@muster/core/routes/route-settings';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { failureBlockingNewFile } from '@muster/core/status/failed-change';
 import { keptCopiesOf } from '@muster/core/status/kept-copies';
 import type { CopyAddressFields } from '../model/copy-address.ts';
@@ -186,7 +185,7 @@ function copyPaths(
     for (const address of put) after.set(address.machine, address);
     for (const { isUp, routes = [] } of after.values()) {
       for (const route of routes)
-        getOrCreate(byHost, route.host, () => []).push({ ...route, isUp });
+        byHost.getOrInsertComputed(route.host, () => []).push({ ...route, isUp });
     }
   }
   return byHost;

@@ -1,6 +1,5 @@
 import { isFailoverHistory } from '@muster/core/model/assignment';
 import type { Assignment } from '@muster/core/model/assignment';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import {
   hasFailedOn,
   isFinishedOrSkipped,
@@ -215,7 +214,7 @@ class Decision {
 
   #queuesOf(copy: Assignment): Queue[] {
     return newerCredentials(this.#model, copy).map((credential) =>
-      getOrCreate(this.#queues, credential, () => this.#readQueue(credential)),
+      this.#queues.getOrInsertComputed(credential, () => this.#readQueue(credential)),
     );
   }
 

@@ -2,7 +2,6 @@ import { isDeepStrictEqual } from 'node:util';
 import type { ChangedRecords } from '@muster/core/interfaces/cluster-view';
 import { isHolder } from '@muster/core/model/assignment';
 import type { Assignment } from '@muster/core/model/assignment';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { templateOf } from '@muster/core/unit-file/unit-name';
 import { hasFailedOn, hasReachedDesiredState, upToDateState } from '../hosts/unit-status.ts';
 import { isAddressUnpublished } from '../model/copy-address.ts';
@@ -151,7 +150,10 @@ export class CredentialRestartCache {
     before?.units.delete(name);
     this.#lineOf.delete(name);
     if (kind === null) return;
-    const line = getOrCreate(this.#lines, kind, () => ({ units: new Set<string>(), order: null }));
+    const line = this.#lines.getOrInsertComputed(kind, () => ({
+      units: new Set<string>(),
+      order: null,
+    }));
     line.units.add(name);
     line.order = null;
     this.#lineOf.set(name, line);

@@ -1,5 +1,3 @@
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { templateOf, templateOrName } from '@muster/core/unit-file/unit-name';
 import { removalOf, workloadOf } from '../model/workload.ts';
 import { addUnit, isSchedulable } from '../hosts/host.ts';
@@ -194,7 +192,7 @@ class Turns {
   #groupOf(name: string): Group {
     const template = templateOrName(name);
     const id = this.#model.snapshot.units.get(name)?.rolling?.id ?? '';
-    return getOrCreate(this.#groups, `${template} ${id}`, () => {
+    return this.#groups.getOrInsertComputed(`${template} ${id}`, () => {
       const { units } = workloadOf(this.#model, template);
       const members = units.flatMap((each) => (each.rolling?.id === id ? each.name : []));
       const failure = failedMoveBlocker(this.#model, members);
@@ -301,7 +299,7 @@ class Turns {
     const tied = updatedAffinityGroupOf(this.#model, unit.next, unit.host)
       .flatMap(({ name }) => this.#waiting.get(name) ?? [])
       .filter(({ group }) => group.id === unit.group.id);
-    const byGroup = groupBy(tied, ({ group }) => group);
+    const byGroup = Map.groupBy(tied, ({ group }) => group);
     if (byGroup.get(unit.group)?.length !== 1) return [];
     return tied.filter((each) => each !== unit && byGroup.get(each.group)?.length === 1);
   }

@@ -1,7 +1,6 @@
 import { mkdir, mkdtemp, readdir, rename, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { writeFileAtomically } from '@muster/host/state-files/atomic-file';
 
 /**
@@ -50,7 +49,7 @@ export async function listBackups(state: string): Promise<SavedBackup[]> {
  */
 function expiredBackups(backups: readonly SavedBackup[]): SavedBackup[] {
   const kept = keptPeriods.flatMap(({ ms, count, keeps }) => {
-    const periods = [...groupBy(backups, ({ savedAt }) => Math.floor(savedAt / ms)).values()];
+    const periods = [...Map.groupBy(backups, ({ savedAt }) => Math.floor(savedAt / ms)).values()];
     return periods.slice(0, count).map((period) => period.at(keeps === 'newest' ? 0 : -1));
   });
   kept.push(backups.find(({ name }) => name.includes(beforeUpgrade)));

@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
 import { serverInMaintenance } from '@muster/core/recovery/server-health';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import type { Roster, Server } from '@muster/registry/members/roster';
 import type { MemberContext } from './member-context.ts';
 import { findEtcdMember, planMemberChange, resetStaleServerReadiness } from './plan-members.ts';
@@ -120,7 +119,7 @@ export class EtcdMemberReconciler {
     const now = this.#options.clock.monotonic();
     return Promise.all(
       (await members.list()).map(async (member) => {
-        const since = getOrCreate(this.#firstSeen, member.id, () => now);
+        const since = this.#firstSeen.getOrInsertComputed(member.id, () => now);
         const isOverdue = member.clientUrl === null && now - since > startTimeoutMs;
         const goesDown = goingDown.some((server) => findEtcdMember(server, [member]) !== undefined);
         return { ...member, isOverdue, goesDown, answers: await members.answers(member) };

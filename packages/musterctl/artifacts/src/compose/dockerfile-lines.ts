@@ -1,7 +1,6 @@
 import { hash } from 'node:crypto';
 import { basename, isAbsolute, join, posix, relative, resolve, sep } from 'node:path';
 import { dockerfileSourceOf, neededImages, requestedPlatformOf } from '@muster/core/quadlet/images';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { serializeUnitFile } from '@muster/core/unit-file/parser';
 import type { FileSourceLocator } from '@muster/files/sources/listing';
 import type { OptionWithLocation } from '@muster/project-files/directory/merge-options';
@@ -59,7 +58,7 @@ export async function replaceBuildLines(units: readonly DirectoryUnit[], context
     try {
       const image = await readLine(unit, option, written, context);
       const output = relativePath(image.folder, image.outputPath);
-      const shared = getOrCreate(wanted, image.outputPath, () => image);
+      const shared = wanted.getOrInsertComputed(image.outputPath, () => image);
       shared.units.push(unit);
       shared.authFile ??= image.authFile;
       replaced.push(withImage(unit, option, `oci:${output}`));

@@ -1,4 +1,3 @@
-import { groupBy } from '@muster/core/runtime/group-by';
 import { processActivityOf } from '@muster/core/status/activity';
 import { pluralize } from '@muster/core/text/quantities';
 import { parseUnitName, templateOrName } from '@muster/core/unit-file/unit-name';
@@ -44,9 +43,9 @@ export function groupUnitsByTemplate(
   { states, pending }: UnitStates,
 ): ReadonlyMap<string, TemplateSummary> {
   const instances = units.filter(({ name }) => !parseUnitName(name).isTemplate);
-  const unitsOf = groupBy(instances, ({ name }) => templateOrName(name));
-  const statesOf = groupBy(states, ({ unit }) => templateOrName(unit));
-  const pendingOf = groupBy(pending, ({ unit }) => templateOrName(unit));
+  const unitsOf = Map.groupBy(instances, ({ name }) => templateOrName(name));
+  const statesOf = Map.groupBy(states, ({ unit }) => templateOrName(unit));
+  const pendingOf = Map.groupBy(pending, ({ unit }) => templateOrName(unit));
   const names = new Set([...unitsOf.keys(), ...statesOf.keys(), ...pendingOf.keys()]);
   const summaryOf = (name: string) =>
     templateSummary(name, unitsOf.get(name), statesOf.get(name), pendingOf.get(name));

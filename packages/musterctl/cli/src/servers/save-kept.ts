@@ -3,7 +3,6 @@ import path from 'node:path';
 import { ApiError } from '@muster/client/api-error';
 import type { ApiClient } from '@muster/client/client';
 import { tryOrNull } from '@muster/core/runtime/errors';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { escapeControls } from '@muster/core/text/printable';
 import { hashUnitFile, tryParseUnitFile } from '@muster/core/unit-file/parser';
 import { checkUnitName } from '@muster/core/unit-file/unit-name';
@@ -40,10 +39,10 @@ export async function saveKeptFiles(
     machine === null || kept === undefined ? [] : { unit, machine, ...kept },
   );
   if (copies.length > 0) makeDirectory(directory);
-  const byUnit = groupBy(copies, ({ unit }) => unit);
+  const byUnit = Map.groupBy(copies, ({ unit }) => unit);
   const saved = new Map<string, SavedUnitFile>();
   const problems: string[] = [];
-  for (const [machine, own] of groupBy(copies, (copy) => copy.machine)) {
+  for (const [machine, own] of Map.groupBy(copies, (copy) => copy.machine)) {
     const host = machineDisplayName(body, machine);
     const texts = await readTexts(client, machine);
     if (texts instanceof ApiError) {

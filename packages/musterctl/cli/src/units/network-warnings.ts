@@ -1,7 +1,6 @@
 import { matchesMachineOf, parseMachineOf } from '@muster/core/options/machine-of';
 import { parseRequirements } from '@muster/core/options/requirements';
 import { mayBeQuadlet, splitEmbedded, unquote } from '@muster/core/quadlet/stored-text';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { lastOption, optionValues, tryParseUnitFile } from '@muster/core/unit-file/parser';
 import type { UnitFile } from '@muster/core/unit-file/parser';
 import { templateOrName, parseUnitName } from '@muster/core/unit-file/unit-name';
@@ -29,7 +28,7 @@ export function podmanNetworkWarnings(texts: ReadonlyMap<string, string>): Map<s
       if (parseMachineOf(peer).type === 'glob') globs.set(peer, unit);
     }
     for (const network of machineLocalNetworks(file)) {
-      getOrCreate(members, network, () => []).push(unit);
+      members.getOrInsertComputed(network, () => []).push(unit);
     }
   }
   for (const [glob, unit] of globs) {
@@ -45,7 +44,7 @@ export function podmanNetworkWarnings(texts: ReadonlyMap<string, string>): Map<s
       if (warned.has(together.of(unit))) continue;
       warned.add(together.of(unit));
       const warning = `Network=${network} ends at the machine, and ${first} may run on another one: add MachineOf=${peer} to [X-Fleet], or use a published port`;
-      getOrCreate(warnings, unit, () => []).push(warning);
+      warnings.getOrInsertComputed(unit, () => []).push(warning);
     }
   }
   return warnings;

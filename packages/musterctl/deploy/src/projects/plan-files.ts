@@ -1,7 +1,6 @@
 import { readBundleLine } from '@muster/core/files/bundle-lines';
 import { xFilesSectionName, mayHaveBundles } from '@muster/core/files/bundle-section';
 import type { Digest } from '@muster/core/model/bundle';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { tryParseUnitFile } from '@muster/core/unit-file/parser';
 import { templateOf } from '@muster/core/unit-file/unit-name';
 import type { ProjectApplyRequest } from '@muster/protocol/bodies';
@@ -23,7 +22,7 @@ export async function withFileChanges(
   const pairsOf = ({ unit, action, options }: UnitChangeWithPath): BundleDigestPair[] => {
     if (action !== 'create') return changedBundlePairs(options);
     const text = texts.get(unit) ?? texts.get(templateOf(unit) ?? '') ?? '';
-    return mayHaveBundles(text) ? getOrCreate(ofText, text, () => pairsOfNew(text)) : [];
+    return mayHaveBundles(text) ? ofText.getOrInsertComputed(text, () => pairsOfNew(text)) : [];
   };
   const changes = plan.changes.map((change): UnitChangeWithPath => {
     const bundles = pairsOf(change);

@@ -1,5 +1,4 @@
 import { posix } from 'node:path';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { formatBytes } from '@muster/core/text/quantities';
 import type {
   DirectoryEntry,
@@ -133,7 +132,7 @@ export class GitCommitFiles implements FileSystemReader {
     if (size > maxBytes) throw new Error(`larger than ${formatBytes(maxBytes)}`);
     if (!this.#blobs.has(id)) {
       const home = parent?.path.endsWith('.d') === true ? parent.parent : parent;
-      const small = getOrCreate(this.#unfetched, home, () => smallFilesNear(home));
+      const small = this.#unfetched.getOrInsertComputed(home, () => smallFilesNear(home));
       const ids = new Set([id, ...small.splice(0, nearby.files).map((each) => each.id)]);
       for (const [each, content] of this.#git.blobs(ids)) this.#blobs.set(each, content);
     }

@@ -4,7 +4,6 @@ import type { Ignore } from 'ignore';
 import { nullOnErrorCode } from '@muster/client/api-error';
 import type { ApiClient } from '@muster/client/client';
 import { tryOrNull } from '@muster/core/runtime/errors';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { escapeControls } from '@muster/core/text/printable';
 import { pluralize } from '@muster/core/text/quantities';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
@@ -54,7 +53,7 @@ export async function assertKeepsIgnoredFiles(
 function gitIgnoreMatcher(tree: GitCommitFiles): (path: string) => boolean {
   const byFolder = new Map<string, Ignore>();
   const rulesOf = (folder: string): Ignore =>
-    getOrCreate(byFolder, folder, () => {
+    byFolder.getOrInsertComputed(folder, () => {
       const text = new TextDecoder().decode(readRules(tree, folder, '.gitignore') ?? undefined);
       return ignore({ ignorecase: false, allowRelativePaths: true }).add(text);
     });

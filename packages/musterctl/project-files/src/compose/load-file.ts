@@ -1,5 +1,4 @@
 import { dirname, isAbsolute, join, relative } from 'node:path';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { mergeValues } from './merge-values.ts';
 import { parseComposeYaml } from './parse-yaml.ts';
 import { composeValueAtPath, entriesOf, itemsOf, refuse, textOf } from './values.ts';
@@ -140,7 +139,7 @@ function addIncluded(top: Map<string, ComposeValue>, included: ComposeValue): vo
     if (!added) continue;
     const entries = new Map(entriesOf(top.get(kind)));
     for (const [name, value] of entriesOf(added)) {
-      const first = getOrCreate(entries, name, () => value);
+      const first = entries.getOrInsertComputed(name, () => value);
       if (JSON.stringify(contentOf(first)) !== JSON.stringify(contentOf(value)))
         refuse(value, `${first.path} also defines ${name}: rename one, or use an override file`);
     }

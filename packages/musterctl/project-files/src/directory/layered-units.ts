@@ -1,5 +1,4 @@
 import { quadletTypeOf } from '@muster/core/quadlet/file-names';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { closestWordWithin } from '@muster/core/text/suggestions';
 import { maxUnitsPerRequest } from '@muster/core/unit-file/size-limits';
 import {
@@ -63,7 +62,7 @@ export function resolveLayeredUnits(
   const lists = new Map<string, readonly string[]>();
   const dropInsOf = (name: string): readonly string[] => {
     const owner = layers.some(({ dropIns }) => dropIns.has(name)) ? name : templateOrName(name);
-    return getOrCreate(lists, owner, () => dropInsFor(owner, layers));
+    return lists.getOrInsertComputed(owner, () => dropInsFor(owner, layers));
   };
   return [...names].sort(compareByCodeUnit).flatMap((name) => {
     const file = fileFor(name, files);

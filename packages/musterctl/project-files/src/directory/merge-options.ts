@@ -1,4 +1,3 @@
-import { groupBy } from '@muster/core/runtime/group-by';
 import type { UnitOption } from '@muster/core/unit-file/parser';
 import type { FileLocation } from './problems.ts';
 
@@ -18,7 +17,7 @@ export interface OptionWithLocation extends UnitOption {
 export function mergeDropInOptions(
   files: readonly (readonly OptionWithLocation[])[],
 ): OptionWithLocation[] {
-  return [...groupBy(files.flat(), ({ section }) => section).values()].flat();
+  return [...Map.groupBy(files.flat(), ({ section }) => section).values()].flat();
 }
 
 /**

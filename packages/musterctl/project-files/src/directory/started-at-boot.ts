@@ -4,7 +4,6 @@ import {
   unitsThatEnable,
 } from '@muster/core/options/dependencies';
 import { quadletUnitName } from '@muster/core/quadlet/file-names';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { lastOption, parseSystemdBoolean } from '@muster/core/unit-file/parser';
 import type { UnitFile } from '@muster/core/unit-file/parser';
 import { startRelationsOf } from './who-starts.ts';
@@ -32,7 +31,8 @@ export function unitsStartedAtBoot(
   running: readonly string[],
 ): Map<string, string> {
   const starts = new Map<string, string[]>();
-  const add = (by: string, unit: string): void => void getOrCreate(starts, by, () => []).push(unit);
+  const add = (by: string, unit: string): void =>
+    void starts.getOrInsertComputed(by, () => []).push(unit);
   for (const [unit, starters] of startRelationsOf(units).pulledInBy)
     for (const by of starters) add(by, unit);
   for (const unit of units) {

@@ -2,7 +2,6 @@ import type { DesiredState } from '@muster/core/model/unit';
 import { handlersOf, unitsPulledIn, unitsThatEnable } from '@muster/core/options/dependencies';
 import { readUnitListOption } from '@muster/core/options/option-values';
 import { parseRequirements } from '@muster/core/options/requirements';
-import { getOrCreate } from '@muster/core/runtime/get-or-create';
 import { lastOption } from '@muster/core/unit-file/parser';
 import type { UnitFile } from '@muster/core/unit-file/parser';
 import { parseUnitName, templateOf } from '@muster/core/unit-file/unit-name';
@@ -37,7 +36,7 @@ export function startRelationsOf(files: readonly NamedFile[]): StartRelations {
   const pulledInBy = new Map<string, string[]>();
   const handlers = new Set<string>();
   const pull = (unit: string, by: string): void =>
-    void getOrCreate(pulledInBy, byAlias.get(unit) ?? unit, () => []).push(by);
+    void pulledInBy.getOrInsertComputed(byAlias.get(unit) ?? unit, () => []).push(by);
   for (const unit of units) {
     const { name } = unit;
     for (const other of unitsPulledIn(unit, name)) pull(other, name);

@@ -1,4 +1,3 @@
-import { groupBy } from '@muster/core/runtime/group-by';
 import type { Cluster, Machine } from './cluster.ts';
 import { naturalOrder } from './text.ts';
 
@@ -11,7 +10,7 @@ interface MachineGroup {
 /** Groups machines by `zone`, `region` or `rack`, whichever first has several values. */
 export function groupMachinesByLocation(machines: readonly Machine[]): MachineGroup[] {
   for (const key of ['zone', 'region', 'rack']) {
-    const groups = groupBy(machines, ({ known }) => known?.metadata[key] ?? '');
+    const groups = Map.groupBy(machines, ({ known }) => known?.metadata[key] ?? '');
     if (groups.size - Number(groups.has('')) < 2) continue;
     return [...groups]
       .sort(([a], [b]) => Number(a === '') - Number(b === '') || naturalOrder(a, b))

@@ -1,4 +1,3 @@
-import { groupBy } from '@muster/core/runtime/group-by';
 import { shortList } from '@muster/core/text/first-few';
 import type { OsUpdatesBody } from '@muster/protocol/bodies';
 import type { Cluster, ClusterResponses } from './cluster.ts';
@@ -33,11 +32,11 @@ export function operationsInProgress(cluster: Cluster): Work[] {
 
 function* updates(cluster: Cluster): Generator<Work> {
   const { groups, machines, packageRollouts = [] } = cluster.answers.updates;
-  for (const [name, rows] of groupBy(machines, ({ group }) => group)) {
+  for (const [name, rows] of Map.groupBy(machines, ({ group }) => group)) {
     const group = groups.find((each) => each.name === name);
     // Without update settings for its group, a machine is rebooted only on request.
     const managed = rows.filter(({ task }) => group !== undefined || task === 'reboot');
-    const byState = groupBy(managed, ({ state }) => state);
+    const byState = Map.groupBy(managed, ({ state }) => state);
     const busy = inHand.flatMap((state) => byState.get(state) ?? []);
     const waiting = inTurn(byState.get('waiting') ?? [], group?.zone ?? '', cluster);
     const open = [...busy, ...waiting];

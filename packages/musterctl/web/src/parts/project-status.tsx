@@ -1,5 +1,4 @@
 import { useMemo } from 'preact/hooks';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { shortList } from '@muster/core/text/first-few';
 import type { RolloutBody } from '@muster/protocol/bodies';
 import { projectHealth, revisionSource } from '../model/project.ts';
@@ -60,7 +59,7 @@ export function RolloutProgress({ project, everyMs }: { project: string; everyMs
   const { canInspect } = useRightsOnProject(project);
   if (value === undefined) return <ErrorMessage of={problem} />;
   const units = value.units.filter(({ unit }) => !isTemplate(unit));
-  const groups = groupBy(units, ({ state, failure }) => {
+  const groups = Map.groupBy(units, ({ state, failure }) => {
     if (failure?.rollback) return rollbackLabels[failure.rollback.state];
     return state === 'waiting' && value.state === 'stuck' ? 'not updated' : state;
   });

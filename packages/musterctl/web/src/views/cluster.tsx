@@ -1,4 +1,3 @@
-import { groupBy } from '@muster/core/runtime/group-by';
 import type { ClusterProblemCode } from '@muster/core/status/problems';
 import type { RoutesBody } from '@muster/protocol/bodies';
 import type { Machine } from '../model/cluster.ts';
@@ -157,7 +156,7 @@ function SystemRow(props: { machine: Machine } & ReturnType<typeof machineUpdate
 
 function Certificates() {
   const { value, problem } = usePolledJson<RoutesBody>('v1/routes', '', everyMs);
-  const rows = [...groupBy(value?.routes ?? [], ({ host }) => host)].map(([title, routes]) => {
+  const rows = [...Map.groupBy(value?.routes ?? [], ({ host }) => host)].map(([title, routes]) => {
     const certificate = routes.find((route) => route.certificate)?.certificate;
     if (!certificate) return { title, status: 'idle', text: 'plain HTTP' } as const;
     const { state, summary, note } = certificate;

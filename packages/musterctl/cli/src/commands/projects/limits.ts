@@ -4,7 +4,6 @@ import { projectNamePrefix } from '@muster/core/confinement/ownership';
 import { formatPortSpan } from '@muster/core/confinement/sandbox';
 import type { PortSpan } from '@muster/core/model/limits';
 import { hostInEnvironment } from '@muster/core/model/route';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { shortList } from '@muster/core/text/first-few';
 import { escapeControls } from '@muster/core/text/printable';
 import {
@@ -162,7 +161,7 @@ function machineWarnings(rows: readonly Row[]): string[] {
         `no present machine can run the units of ${project}: it has to match --machines, and have systemd 249 or later`,
     );
   for (const { project, withoutIsolation: machines = [] } of rows) {
-    for (const [reason, same] of groupBy(machines, (machine) => machine.reason)) {
+    for (const [reason, same] of Map.groupBy(machines, (machine) => machine.reason)) {
       const hostnames = shortList(same.map(({ hostname }) => hostname).sort(), 10);
       warnings.push(`${project} gets no units on ${hostnames}: ${reason}`);
     }

@@ -6,7 +6,6 @@ import type { ApiClient } from '@muster/client/client';
 import { usageBetweenSamples, usageSampleCacheMs } from '@muster/core/model/usage';
 import type { CopyUsage } from '@muster/core/model/usage';
 import { quadletUnitName } from '@muster/core/quadlet/file-names';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { escapeControls } from '@muster/core/text/printable';
 import { formatBytes, pluralize } from '@muster/core/text/quantities';
 import type { UsageBody, UsageQuery } from '@muster/protocol/bodies';
@@ -196,7 +195,7 @@ function usageColumns(isFull: boolean, copies: readonly CopyUsage[] = []): Colum
 
 /** Warns of machines that reported no usage, with at most `most` lines per error code. */
 function missingUsageWarnings({ missing }: UsageBody, most = Infinity): string[] {
-  return [...groupBy(missing, ({ code }) => code).values()].flatMap((same) => [
+  return [...Map.groupBy(missing, ({ code }) => code).values()].flatMap((same) => [
     ...same
       .slice(0, most)
       .map(({ machine, why }) => `warning: ${machineLabel(machine)} ${escapeControls(why)}`),

@@ -16,7 +16,6 @@ import { splitDataWarnings } from '@muster/core/data/split-data';
 import type { CompanionUnit } from '@muster/core/options/companions';
 import { dockerfileSourceOf } from '@muster/core/quadlet/images';
 import { TextEncodingError } from '@muster/core/runtime/errors';
-import { groupBy } from '@muster/core/runtime/group-by';
 import { pluralize } from '@muster/core/text/quantities';
 import { tryParseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
@@ -349,7 +348,7 @@ function withoutRepeats(): (findings: readonly FileFinding[]) => FileFinding[] {
   const lineKey = ({ file, line, severity, unit }: FileFinding): string =>
     `${templateOrName(unit)} ${file}:${line}:${severity}`;
   return (findings) =>
-    [...groupBy(findings, lineKey)].flatMap(([key, ofLine]) => {
+    [...Map.groupBy(findings, lineKey)].flatMap(([key, ofLine]) => {
       if (ofLine.length <= (counts.get(key) ?? 0)) return [];
       counts.set(key, ofLine.length);
       const fresh = ofLine.filter((finding) => !reported.has(lineText(finding)));
