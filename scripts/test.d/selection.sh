@@ -3,9 +3,7 @@
 
 # ask_table changed BASE | feature NAME | features: prints what the table of features answers.
 ask_table() {
-  node_modules/.bin/esbuild scripts/selection/main.ts --bundle --platform=node --log-level=error \
-    --outfile="$WORK/selection.cjs"
-  node "$WORK/selection.cjs" "$@"
+  scripts/node scripts/selection/main.ts "$@"
 }
 
 # Prints the time that the lab files among FILES state. scripts/jest/runner.cjs reads the same comments.

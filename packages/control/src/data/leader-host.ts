@@ -42,10 +42,7 @@ const restoreOutageMs = 15 * 60_000;
 const maxMessages = 200;
 
 /** A restore that goes back to another machine needs a second helper there. */
-export function leaderHelperName(
-  { kind, unit, to, requestedAt }: DataOperation,
-  machine = to,
-): string {
+function leaderHelperName({ kind, unit, to, requestedAt }: DataOperation, machine = to): string {
   const role = kind === 'restore' && machine !== to ? 'back-' : '';
   return `${dataOperationHelperPrefix}${role}${requestedAt}-${parseUnitName(unit).stem.replace('@', ':')}.service`;
 }

@@ -105,7 +105,7 @@ export interface Placement {
   readonly modRevision: Revision;
 }
 
-export interface LeftMachine {
+interface LeftMachine {
   readonly machine: string;
   readonly at?: number;
   /** The directories and volumes that stayed there. The host name outlasts the machine's record. */

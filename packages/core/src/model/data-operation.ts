@@ -28,7 +28,7 @@ export const dataOperationResults = ['done', 'failed', 'canceled', 'abandoned'] 
 export const dataOperationHelperPrefix = 'muster-data-operation-';
 
 /** The unit whose snapshots another unit gets. It need not exist any more. */
-export interface SnapshotSource {
+interface SnapshotSource {
   readonly unit: string;
   /** The secret of this project opens the repository. */
   readonly project: string;

@@ -22,7 +22,7 @@ export interface PackageChange {
 }
 
 /** Stands for the binary packages of a source package that have this version. */
-export interface SkippedVersion {
+interface SkippedVersion {
   readonly source: string;
   readonly version: string;
 }

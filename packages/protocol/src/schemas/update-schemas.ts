@@ -120,7 +120,7 @@ export const updateGroupResponse = namedObject('UpdateGroupWritten', {
   group: nullable(group, { description: 'null: its updates are off.' }),
 });
 
-export const packageAction = enumOf(['start', 'accept', 'abandon', 'undo'], {
+const packageAction = enumOf(['start', 'accept', 'abandon', 'undo'], {
   description:
     '`start`: roll the updates out now, without the window. `accept`: let the others follow the canary. `abandon`: wait for newer versions. `undo`: let the canary roll the update back.',
 });

@@ -28,7 +28,7 @@ const listMs = 800;
  * `2-offline` cuts the network, `2-closed` drops incoming connections, `2-no-dpkg` breaks the reports,
  * `2-no-ssh` fails the host's ssh.service, and `2-crashing` ends the instances of `app@` after 25 s.
  */
-export class FakeApt implements PackageManager {
+class FakeApt implements PackageManager {
   readonly installed = new Map([['app', '1']]);
   readonly held = new Set<string>();
   readonly undo: FakeUndo;

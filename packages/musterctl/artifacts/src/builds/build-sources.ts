@@ -47,7 +47,7 @@ export interface RecipeContext {
 }
 
 /** Reads the sources of a build, and notes at `place` what is wrong with them. */
-export async function readBuildSourcesOrReport(
+async function readBuildSourcesOrReport(
   folder: SourceFolder,
   place: FileLocation,
   context: RecipeContext,
