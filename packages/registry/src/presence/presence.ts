@@ -1,3 +1,39 @@
+/*
+ * How a machine shows the cluster that it is alive.
+ *
+ * The machine keeps its presence, the record `machine/<id>`, on an etcd lease. If the renewals
+ * stop, etcd deletes the record, and the leader may start the machine's units elsewhere. A session
+ * is the time during which this process has the record on one lease. The states are:
+ *
+ * - Unregistered: there is no session, and registration is retried until it succeeds. If the record
+ *   is still on the lease that an earlier musterd has saved in this boot, that lease is resumed.
+ *   Otherwise the machine takes a new one.
+ * - Registered: one loop renews the lease, and another checks and updates the record, so that a
+ *   slow write never delays a renewal. The machine is unregistered again when etcd answers that the
+ *   lease is gone, or that the record is no longer on it. An unanswered renewal does not end the
+ *   session, because the lease may still exist. After an election in etcd, the record may move to a
+ *   new lease without a gap (`lease-exchange.ts`).
+ * - Away: musterd has stopped, but the units run on. `park` has moved the record to a longer lease
+ *   that nobody renews, so that an upgrade of musterd moves no unit.
+ * - Shut down: all units have ended, and `handOver` has deleted the record. The leader can start
+ *   them elsewhere without waiting for the lease.
+ * - Refused: the record is from another boot and is still being renewed, so another machine has the
+ *   same machine-id (`duplicate-machine.ts`). This object then writes nothing more.
+ *
+ * If musterd dies, nothing is written. The next one resumes the lease if it starts in time, and the
+ * leader never sees the machine as absent.
+ *
+ * These rules must always hold:
+ *
+ * - The machine never overestimates its lease. It counts the TTL from when it sent the last
+ *   answered renewal, and etcd counts from when that arrived. So a unit with `OnPartition=stop`
+ *   ends here before it can start elsewhere, as docs/internals/partition-proof.md proves.
+ * - A machine that finds its record missing has those units stopped before it takes a new lease.
+ *   They may run elsewhere by now, and the new lease would keep them running here too.
+ * - Each write of the record compares its lease or its revision. A request that arrives late, or
+ *   from an earlier boot, therefore cannot overwrite a newer registration.
+ */
+
 import type { LeaseTerm } from '@muster/core/model/lease-term';
 import type { Revision } from '@muster/core/model/unit';
 import { backoffMs } from '@muster/core/runtime/backoff';

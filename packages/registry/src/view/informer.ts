@@ -1,3 +1,39 @@
+/*
+ * How musterd keeps a copy of some key ranges of etcd in memory.
+ *
+ * The informer reads all keys at one revision, and then watches from the next one. It passes each
+ * change to its owner, which keeps the parsed records. The informer itself keeps only the revisions
+ * of each key, and for each range the first revision that it has yet to receive. The states are:
+ *
+ * - Reading: it reads all ranges, page by page at one revision, and passes on what differs from the
+ *   cache. It begins in this state, and goes on to watching.
+ * - Watching: it applies events in their order. `syncedSince` says since when the watch is open.
+ * - Interrupted: a request or the watch has failed. After a pause it checks that etcd is still the
+ *   same store (`store-identity.ts`), and resumes the watch of each range where that had stopped.
+ *
+ * It goes back to reading if resuming is impossible or unsafe: etcd has compacted the history, a
+ * response was too large, the store was untrusted, or the watch keeps breaking at once. It also
+ * does so when its owner asks, and after five minutes of watching, because etcd has been known to
+ * lose events.
+ *
+ * A silent watch may be dead, or there may be nothing to report. So the informer notes the revision
+ * in every response of etcd. If that stays ahead of a silent watch, it asks for the number of keys
+ * and the newest revision of each range, which is one small request. It reads everything again only
+ * if these differ from the cache and no event follows (`watch-lag.ts`).
+ *
+ * These rules must always hold:
+ *
+ * - The cache may be out of date, but a failure never empties it, and a read is applied only when
+ *   all its pages have arrived. The agent would take a missing assignment as an order to stop.
+ * - For the same reason, an informer with several ranges checks the `cluster` key before it applies
+ *   a deletion. If etcd was wiped, the deletion of that key may arrive after the others.
+ * - No event is applied twice: those from before a range's next revision are dropped.
+ * - The ranges advance separately, so one may already show a transaction that another lacks.
+ *   `revision` is that of the newest change, and only `completeTo` holds for all ranges.
+ * - After the store was untrusted, the next read passes on every key, because the same revision can
+ *   stand for different values in two stores.
+ */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { Revision } from '@muster/core/model/unit';
 import { backoffMs } from '@muster/core/runtime/backoff';
@@ -66,13 +102,7 @@ const maxDelayMs = 1000;
 /** While responses take `responseMs`, a full read is postponed for up to `waitMs`. */
 const overload = { responseMs: 1000, waitMs: 25_000, pollMs: 250 };
 
-/**
- * Caches some key ranges, like a Kubernetes informer: it lists all keys at one revision and watches
- * from the next one. After an error the watch resumes after the last event. It lists again after a
- * compaction, if the watch cannot be resumed, and every 5 minutes, because etcd servers have lost
- * watch events. If the revision grows while a range is silent (`isWatchStalled`), it compares the
- * newest key of each range and lists again if they differ. An outage leaves the cache as it is.
- */
+/** Caches some key ranges, like a Kubernetes informer. */
 export class Informer {
   readonly #options: InformerOptions;
   readonly #entries = new Map<string, KeyRevisions>();

@@ -1,3 +1,39 @@
+/*
+ * How a machine decides whether to trust etcd.
+ *
+ * The agent stops each unit that has no assignment, so an etcd that was wiped, restored or replaced
+ * would make it stop units that should run. Each machine therefore saves on its own disk what it
+ * knows of its store: the id in the `cluster` key, the highest revision that it has seen, and the
+ * position of etcd's raft log. A check compares etcd with that. The states are:
+ *
+ * - New: the machine has saved nothing. It joins the cluster that it finds in etcd, or creates the
+ *   `cluster` key if there is none, and is then in the next state.
+ * - Trusted: the last check has passed. The saved revision follows that of etcd.
+ * - Untrusted: the `cluster` key is missing, damaged, of another cluster or in a newer format, or
+ *   etcd is not the restored one that the machine expects, or `objection` gives a reason. The
+ *   machine trusts etcd again as soon as a check passes.
+ * - Untrusted until accepted: etcd's revision has gone back, or its raft log is another one, as
+ *   after a restore. Later checks prove nothing, because a restored store soon passes the saved
+ *   revision again, with other contents. So this state is saved too, and outlasts a restart.
+ *
+ * Nothing in this class leaves the last state. The saved identity has to be replaced, which happens
+ * when an operator runs `musterctl accept`, or when the machine follows the notice of a restore
+ * (docs/internals/recovery.md).
+ *
+ * These rules must always hold:
+ *
+ * - While etcd is untrusted, the snapshots of the agent and the leader throw. Without a snapshot
+ *   there is no plan, so they change nothing.
+ * - `read` checks the store in the same transaction that reads the data. A separate check could
+ *   pass just before etcd is wiped, and the read would then return no keys.
+ * - A write that includes `fence()` fails if the `cluster` key was deleted or created anew since
+ *   the last check.
+ * - A revision is compared with the one that was known before the request was sent. A watch may
+ *   deliver a newer one meanwhile, and the response would then look like a restore.
+ * - A revision or log position that is too low is read a second time before it counts, because etcd
+ *   can briefly return old data when its leader changes.
+ */
+
 import type { EtcdIdentityRecord, EtcdIdentityStore } from '@muster/core/interfaces/local-state';
 import { storeFormat } from '@muster/core/model/releases';
 import type { Revision } from '@muster/core/model/unit';
