@@ -1,3 +1,42 @@
+/*
+ * How the agent decides what to do with one unit.
+ *
+ * It has three sources: the assignment says what the leader wants, systemd says what runs, and the
+ * checkpoint in /run/muster says what the agent has already asked systemd to do. Jobs follow from
+ * the difference between the assignment and the checkpoint. Comparing with what runs would repeat a
+ * finished oneshot, and stop a service that its timer has started. The cases of the assignment are:
+ *
+ * - Launched: the unit is started. It is restarted if it gets a file or secrets that need a
+ *   restart, if `restarts` has grown, if the leader names its run as unhealthy, or if it was
+ *   destroyed and submitted again. If only `starts` has grown, it is started if it is down.
+ * - Loaded: the file is written. The unit is stopped if it was launched, or if `restarts` has
+ *   grown.
+ * - Leaving: the unit is stopped, whoever has started it, because another machine waits for that.
+ * - Released: another machine takes the unit over. It may run on here, but is never started.
+ * - None: the unit is stopped. Once it is down, a later pass removes its file and its checkpoint.
+ *
+ * Only two things are repaired without a new assignment. A unit file that is missing or differs is
+ * written again. A launched unit that is down is started again if it has `Restart=always`
+ * (`healing.ts`), or if it was stopped because the machine had lost its lease.
+ *
+ * A job takes the checkpoint through two steps. `act/applier.ts` first saves it with the job as
+ * `pending`, and then asks systemd. Once systemd has accepted the job, it saves a checkpoint that
+ * matches the assignment. If musterd dies in between, the next one finds the pending job, and tells
+ * from systemd whether it took effect: a start did if the unit runs, and a restart did if the unit
+ * has a new invocation id. In doubt, the job is requested again. A reboot discards the checkpoints,
+ * so all launched units then start as if they were new.
+ *
+ * These rules must always hold:
+ *
+ * - No start or restart is requested before its checkpoint is saved, or a crash could repeat one
+ *   that has worked. A stop goes ahead without that, because it may be what frees a full /run.
+ * - Without a valid lease, the assignment may have been withdrawn long ago. The agent then only
+ *   finishes stops that have begun, and starts units with `Restart=always` that have gone down. It
+ *   never starts one with `OnPartition=stop`.
+ * - Nothing is started while the machine shuts down.
+ * - During the hold after a restore, no unit gets a task. Nor does a kept one later (`kept.ts`).
+ */
+
 import type { UnitCheckpoint } from '@muster/core/interfaces/local-state';
 import { mustWithholdUnitFile } from '@muster/core/model/assignment';
 import type { Assignment } from '@muster/core/model/assignment';
@@ -15,13 +54,7 @@ import { isAwaitingRunPermit, nextRunMark, systemdJobForOnceUnit } from './once.
 import { noOpTask } from './unit-task.ts';
 import type { JobType, MachineFacts, UnitInput, UnitTask } from './unit-task.ts';
 
-/**
- * Decides the next step of one unit, or returns null if there is nothing to do. Pure.
- *
- * Starts, stops and restarts follow from the difference between the assignment and the checkpoint,
- * so that each is requested only once. Only two things are repaired whenever they differ: unit
- * files, and launched units that must stay up (`AgentRestartPolicy`).
- */
+/** Decides the next step of one unit, or returns null if there is nothing to do. Pure. */
 export function planUnitTask(input: UnitInput, facts: MachineFacts): UnitTask | null {
   if (facts.isOnHold === true) return null;
   if (input.adopted !== undefined)
