@@ -1,3 +1,42 @@
+/*
+ * How the leader moves running units to another machine.
+ *
+ * Drains, rebalances, users and rolling updates all move units in this way. A move takes a unit and
+ * all that `MachineOf=` ties to it. It is first stored, in the record `moves` or `rebalance`, and
+ * only a later plan changes an assignment for it. The record does not say how far a move is. Each
+ * plan derives that from the assignments and the units' states, so any leader can continue it.
+ *
+ * Each unit goes through the steps `waits`, `leaves`, `arrives` and `there` (see `Step`), in one of
+ * two orders:
+ *
+ * - `successor-first`: the new machine becomes the holder at once, so `leaves` is skipped. The old
+ *   copy runs on as `released` until the new ones have been up for `MinReadySec=`. This is only for
+ *   services that may run twice, which excludes `OnPartition=stop` and `Sticky=yes`.
+ * - `stop-first`: the new machine fetches images and files while the old copy still runs
+ *   (`successors.ts`). The old copy is then stopped, and the unit is assigned to the new machine
+ *   once it has ended. Its room there is reserved meanwhile.
+ *
+ * Before a move begins, the timers and other triggers among its units are paused until their jobs
+ * have ended (`triggered-jobs.ts`). A move ends in one of three ways:
+ *
+ * - `done`: all units are up on the new machine, and run nowhere else.
+ * - `void`: nothing is left to move, or the move cannot begin any more, for example because a unit
+ *   has changed or the new machine can no longer take it.
+ * - `fails`: a unit has failed on the new machine. If all old copies still run, they become the
+ *   holders again. `mover.ts` decides what follows: a drain tries up to three machines, and so does
+ *   a rolling update without a health check, while a user's move goes back.
+ *
+ * These rules must always hold:
+ *
+ * - A decision may be out of date when its move begins. So the constraints are checked again then,
+ *   and so is `MaxUnavailable=` before a rolling update or an unforced drain stops a unit.
+ * - No old copy of a `successor-first` move is given up until all new ones have proved themselves,
+ *   so that the units can go back together.
+ * - A leader that inherits such a move keeps the old copies for one more lease time
+ *   (`placement/released.ts`). The new machine may have been the previous leader, and its units
+ *   would seem to be up until its lease expires.
+ */
+
 import { isHolder } from '@muster/core/model/assignment';
 import type { Assignment } from '@muster/core/model/assignment';
 import { movesUnderWay } from '@muster/core/model/move';

@@ -1,3 +1,41 @@
+/*
+ * How a blue-green update switches all requests to a new version at once.
+ *
+ * It is a rolling update (`evaluate-update.ts`) in which each instance first gets a surge copy: a
+ * temporary unit with the new version. That is an ordinary unit, so it is placed and run like any
+ * other. The only further state is the `stage` of the request in `change/<name>`:
+ *
+ * - `starting`: the old instances get the requests, and the surge copies start on standby. The
+ *   stage ends when all of them are up, and the proxies have loaded any new access rules.
+ * - `switched`: the surge copies get the requests, and the old instances run on standby. The stage
+ *   ends when each copy has served for `CanarySec=`, and any `RouteErrorLimit=` has been checked.
+ * - `restarting`: the instances get their new file, regardless of `MaxUnavailable=`, because the
+ *   surge copies stand in for them. A surge copy is destroyed once its instance has taken over.
+ *
+ * A failure leads back to `starting`, so the old version gets the requests again. The exception is
+ * a failure during `restarting` when most instances already work with the new file. An update skips
+ * `starting` if enough instances serve its version already, as after an undo.
+ *
+ * If another version is applied while surge copies have the requests, the roles are swapped. The
+ * surge copies go on serving, and the instances start that version on standby.
+ *
+ * This file decides the stage, and whether a surge copy has failed. The rest follows from the stage
+ * and the other records, so a new leader continues where the last one stopped:
+ *
+ * - `surge/plan-surge-copies.ts` creates and destroys the surge copies.
+ * - `addresses/standby-copies.ts` marks the addresses that are on standby.
+ * - `turns/blue-green-turns.ts` says when an instance may be restarted.
+ *
+ * These rules must always hold:
+ *
+ * - An instance that has the requests is not restarted before `restarting`, and one that is on
+ *   standby for a switch back keeps running. Until then, going back needs no process to start.
+ * - A proxy uses copies on standby if no other copy is up. So requests return to the old version
+ *   when all surge copies crash, without a decision about the stage.
+ * - A surge copy that serves is kept until an instance can take over, even after its update has
+ *   ended. It goes earlier only if its instance is no longer launched, or needs its room.
+ */
+
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { Address } from '@muster/core/model/address';
 import type { Assignment } from '@muster/core/model/assignment';

@@ -1,3 +1,41 @@
+/*
+ * How a rolling update gives a new unit file to the instances of a template, a few at a time.
+ *
+ * A unit that is written with `rolling` has its new file in etcd, but its assignment keeps the old
+ * one. Each copy then goes through these states:
+ *
+ * - Waiting: it has the old file. `turns/turns.ts` gives it its turn when `MaxUnavailable=` allows
+ *   that, or at once if the change interrupts nothing. A turn may also be a move to another
+ *   machine.
+ * - Updated: its assignment has the new file, so its agent restarts it if that is needed.
+ * - Available: it has been up with the new file for `MinReadySec=`, which makes room for more
+ *   turns.
+ *
+ * This file judges the update as a whole, in each plan and before any turn is given. The result is
+ * stored in `change/<name>`, whose states are:
+ *
+ * - Running: the record exists and has no failure. When it is created, it notes the last healthy
+ *   version of each instance, which is its old file if some copy has been up with that.
+ * - Halted: an updated copy has failed (`faults.ts`), or the new version has exceeded
+ *   `RouteErrorLimit=`. No further copy of that request gets its turn. The failure lists the copies
+ *   that go back to their last healthy version (`rollbacks.ts`). The update runs again when the
+ *   units get another file, after `musterctl rollout retry`, or when the failed copy has recovered
+ *   or, in some cases, was stopped (`failure-recovery.ts`).
+ * - Complete: all copies on machines with a running agent are available, any `CanarySec=` and error
+ *   check have passed, and no surge copy is left (`blue-green.ts`). The record is removed.
+ *
+ * These rules must always hold:
+ *
+ * - The record is written before the assignments that follow from it, and their transactions
+ *   compare its revision. So the way back is stored before the first copy loses its old file.
+ * - A plan that finds a new failure stores it, and is then dropped (`leader/term.ts`). Its turns
+ *   were decided without that failure.
+ * - A later request reuses the record, so a series of bad versions does not displace the last
+ *   healthy one.
+ * - A turn is stored in the assignment, and a rollback in the record. A new leader thus restarts no
+ *   copy twice. Only the waiting times are in memory, and they begin again.
+ */
+
 import type { Assignment } from '@muster/core/model/assignment';
 import { movesUnderWay } from '@muster/core/model/move';
 import { waitsForTurn } from '@muster/core/model/rolling-update';

@@ -1,3 +1,40 @@
+/*
+ * How the leader rolls out a revision of a project.
+ *
+ * `musterctl apply` stores an immutable revision with all units of a directory, and points
+ * `project/<name>` to it. From then on the rollout needs no client. The leader calls
+ * `nextRolloutStep`, writes the step, and calls it again (`leader/rollout-controller.ts`). No phase
+ * is stored. Each call derives it from the records, so a new leader simply continues:
+ *
+ * - Writing: some units are behind the revision, and are written. A launched unit with a new file
+ *   gets it as a rolling update. A unit that is ordered `After=` another changed one waits until
+ *   that is available, and the project lists it in `unwritten` meanwhile.
+ * - Waiting: the units are written, but some have not been up for `MinReadySec=`, or their rolling
+ *   update is not over. The rollout has no failed state and no timeout: if a unit fails, it stays
+ *   here until the unit recovers or another revision takes over. An undo is such a revision.
+ * - Pruning: everything is up, so the units that the revision prunes are destroyed.
+ * - Done: those have ended too, and the revision's number is added to `done`. After a revision
+ *   without units, which destroys the project, the project's records are removed instead.
+ *
+ * The phases overlap when old units are in the way of new ones, as after the rename of a unit with
+ * a port. Those are destroyed early, in steps (`core/src/projects/early-destroys.ts`).
+ *
+ * These rules must always hold:
+ *
+ * - A unit is due by revision numbers, never by its contents. The revision says which revision last
+ *   changed each unit, and the unit says which one last wrote it (`dueUnitWrites`). So no leader
+ *   writes it twice, and a later change by hand is not overwritten.
+ * - Each write compares `project/<name>`. Once the project points to a newer revision, no step of
+ *   the older one can take effect.
+ * - A unit that belongs to somebody else is written only if the revision adopts it.
+ * - A pruned unit that is not in the way outlives the start of the new ones, so that a bad revision
+ *   does not take away what still works.
+ * - A renamed unit gets its pin before it is created, or it could be placed away from its data.
+ * - A unit whose data are being restored is neither changed nor destroyed until that has ended.
+ *
+ * Only the times since which units have been up are in memory. They begin again with a new leader.
+ */
+
 import { revisionRequestedAt } from '@muster/core/acceptance/pending-undos';
 import { wasStoppedDuringHold } from '@muster/core/acceptance/preview';
 import { isBeingRestored, unitsNeededForRestores } from '@muster/core/data/backup-groups';
