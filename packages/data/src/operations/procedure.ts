@@ -1,3 +1,41 @@
+/*
+ * How a move with data (`move.ts`) or a restore of data (`restore.ts`) survives interruptions.
+ *
+ * Both are procedures that store each phase before they do its work, and can continue from any
+ * stored phase. The leader normally runs them, with the state in `data-operation/<unit>`. The
+ * phases, which `dataOperationPhases` defines, follow each other like this:
+ *
+ *     move:     copying -> stopped -> switching -> starting -> over
+ *     restore:  copying ------------> switching -> starting -> over
+ *
+ * A move copies while the units run, stops them, copies the rest and verifies it. It then switches
+ * by changing the pin, and returns to `stopped` if the pin has not changed. A restore downloads
+ * while the units run, and switches by stopping them and renaming directories.
+ *
+ * A lost contact with a machine is retried from the stored phase, for as long as the host allows.
+ * Any other failure leads to `revert`, which returns the units to their old data in the phase
+ * `reverting`, or leaves them on the new data if going back could lose writes. If it can do
+ * neither, the phase stays as it is, and the user continues by repeating the command.
+ *
+ * These rules must always hold:
+ *
+ * - The old data are renamed, but never deleted.
+ * - Once `starting` is stored, the data are not copied or downloaded again, because the units may
+ *   have written to them.
+ * - An operation goes back by itself only with proof that no unit has written to the new data.
+ *   Either their fingerprints are unchanged after the units have stopped (`assertUnwritten`), or
+ *   the records show that the units were never launched. Only `data undo` and `data use-copy`,
+ *   which a user asks for, give up writes.
+ * - A cancellation and the step to `switching` are writes of the same record, so only one of the
+ *   two succeeds.
+ * - Only one task works on an operation. A leader's task first writes its claim into the record,
+ *   and its writes compare the record's revision (`control/src/data/claimed-operation.ts`). On the
+ *   machines, a lock that ends with its connection keeps out the steps of a former leader.
+ * - A write of the record with an unknown result ends the task, and a new one reads the record.
+ * - A record from before a restore of etcd is abandoned. Its operation may have ended since that
+ *   backup, and continuing it would replace newer data.
+ */
+
 import { dataOperationCommand } from '@muster/core/model/data-operation';
 import type { DataOperationState } from '@muster/core/model/data-operation';
 import type { DesiredState } from '@muster/core/model/unit';
