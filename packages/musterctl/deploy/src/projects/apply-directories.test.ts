@@ -1,17 +1,16 @@
 import { changesWhateverIsBuilt } from './apply-directories.ts';
 
-test.each([
-  ['create', [], true],
-  ['destroy', [], true],
-  ['update', ['X-Files', 'Service'], true],
-  ['update', ['X-Files'], false],
-  ['keep', ['Service'], false],
-  ['leave', [], false],
-] as const)(
-  '%s with options in %j changes a unit whatever is built: %s',
-  (action, sections, is) => {
+describe('whether a plan is certain to change a unit, before its build has run', () => {
+  test.each([
+    ['a new unit is a change', 'create', [], true],
+    ['a destroyed unit is a change', 'destroy', [], true],
+    ['an edited option is a change, also beside new files', 'update', ['X-Files', 'Service'], true],
+    ['new files alone are not, as the build may give the same ones', 'update', ['X-Files'], false],
+    ['a unit that keeps its edits by hand is no change', 'keep', ['Service'], false],
+    ['a dropped unit that is not pruned is no change', 'leave', [], false],
+  ] as const)('%s', (_title, action, changedSections, isCertain) => {
     const change = { name: 'A', before: ['1'], after: ['2'], needsRestart: true };
-    const options = sections.map((section) => ({ ...change, section }));
-    expect(changesWhateverIsBuilt([{ action, options }])).toBe(is);
-  },
-);
+    const options = changedSections.map((section) => ({ ...change, section }));
+    expect(changesWhateverIsBuilt([{ action, options }])).toBe(isCertain);
+  });
+});

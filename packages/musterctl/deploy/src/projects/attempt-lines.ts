@@ -56,8 +56,9 @@ export async function attemptOutputLines(
   attempt: AttemptBody | undefined,
 ): Promise<string[]> {
   if (attempt === undefined) return [];
-  const { project, commit, phase, reason, lastFailure } = attempt;
-  if (phase !== 'building' && (reason === undefined || reason !== lastFailure)) return [];
+  const { project, commit, phase, reason } = attempt;
+  const hasCurrentOutput = phase === 'building' || hasEndedWithSyncFailure(attempt);
+  if (!hasCurrentOutput) return [];
   // Readers are refused, and the status is of use without the output.
   const body = await client.attemptLog(project).catch(() => null);
   if (body?.commit !== commit) return [];
@@ -67,6 +68,16 @@ export async function attemptOutputLines(
   const more = lines.length > shownLines ? [`  All of it: musterctl rollout log ${project}`] : [];
   const shown = lines.slice(-shownLines).map((line) => `  ${line}`);
   return ['', `Output for commit ${commit.slice(0, 7)}:`, ...shown, ...more];
+}
+
+/**
+ * Whether the commit is not deployed because the sync itself has failed, as in a fetch or a build.
+ *
+ * Neither field shows that alone. `reason` is also set if the commit waits, is held or has failed in
+ * its rollout, which the sync's output does not explain. `lastFailure` stays while a sync tries again.
+ */
+function hasEndedWithSyncFailure({ reason, lastFailure }: AttemptBody): boolean {
+  return lastFailure !== undefined && reason === lastFailure;
 }
 
 /** Returns the output of the build, followed by the error of the sync. */
