@@ -24,8 +24,8 @@
  *   have written to them.
  * - An operation goes back by itself only with proof that no unit has written to the new data.
  *   Either their fingerprints are unchanged after the units have stopped (`assertUnwritten`), or
- *   the records show that the units were never launched. Only `data undo` and `data use-copy`,
- *   which a user asks for, give up writes.
+ *   the records show that the units were never launched. `data undo` and `data use-copy` need no
+ *   proof, because the user has agreed to give up those writes.
  * - A cancellation and the step to `switching` are writes of the same record, so only one of the
  *   two succeeds.
  * - Only one task works on an operation. A leader's task first writes its claim into the record,

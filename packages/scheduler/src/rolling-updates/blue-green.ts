@@ -28,8 +28,8 @@
  *
  * These rules must always hold:
  *
- * - An instance that has the requests is not restarted before `restarting`, and one that is on
- *   standby for a switch back keeps running. Until then, going back needs no process to start.
+ * - Unless the roles are swapped, a working instance keeps its old process until `restarting`. So a
+ *   switch back before that stage has nothing to start.
  * - A proxy uses copies on standby if no other copy is up. So requests return to the old version
  *   when all surge copies crash, without a decision about the stage.
  * - A surge copy that serves is kept until an instance can take over, even after its update has

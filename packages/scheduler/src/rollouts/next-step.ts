@@ -29,8 +29,9 @@
  * - A unit that belongs to somebody else is written only if the revision adopts it.
  * - A pruned unit that is not in the way outlives the start of the new ones, so that a bad revision
  *   does not take away what still works.
- * - A renamed unit gets its pin before it is created, or it could be placed away from its data.
- * - A unit whose data are being restored is neither changed nor destroyed until that has ended.
+ * - A renamed sticky unit gets its pin before it is created, or it could be placed away from its
+ *   data.
+ * - A unit that a restore of data has stopped is neither changed nor destroyed until that ends.
  *
  * Only the times since which units have been up are in memory. They begin again with a new leader.
  */
