@@ -315,7 +315,6 @@ export abstract class DataProcedure<Step extends string> {
     return this.state.launched.filter((unit) => !unit.endsWith('.timer'));
   }
 
-  /** Takes no lock, because it changes nothing. */
   /**
    * Asks the machine itself whether the units are still up. If it has lost power or its connection
    * to etcd, their states stay `active` until its lease ends, which can be after `MinReadySec=`.
@@ -333,6 +332,7 @@ export abstract class DataProcedure<Step extends string> {
       );
   }
 
+  /** Takes no lock, because it changes nothing. */
   async #readLog(unit: string, machine: string, since: number): Promise<string[]> {
     const { host, state } = this;
     const steps = host.steps(await host.helperOn(machine), state.kind, state.id);
