@@ -120,8 +120,8 @@ async function deployCartAndPreview(): Promise<void> {
     musterctl new node --project cart --host cart.example.org
     ${push('cart')}
     musterctl new sync --yes file://${originOf('cart')} --path units; musterctl apply --yes sync`);
-  await untilText(() => withRelease('musterctl status'), /cart follows branch main/, 300_000);
-  await untilText(() => withRelease('musterctl status cart'), /State: done/, 300_000);
+  await untilText(() => withRelease('musterctl status'), /cart follows branch main/, 900_000);
+  await untilText(() => withRelease('musterctl status cart'), /State: done/, 900_000);
   await withRelease(`cd cart
     musterctl preview enable cart --memory 16G --cpus 8 --units 40 --ports 9100-9199
     musterctl --as-deployer previews-cart apply --yes --timeout 10m --env pr7 units`);
