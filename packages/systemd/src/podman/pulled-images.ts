@@ -140,9 +140,8 @@ function imageNameFinder(snapshot: ClusterSnapshot): (image: string) => boolean 
   }
   return (image) => {
     const short = image.slice(image.lastIndexOf('/') + 1).replace(/:latest$/, '');
-    const escaped = short.replace(/\W/g, '\\$&');
     const end = /^[0-9a-f]{12}$/.test(short) ? '' : '(?::latest)?(?![\\w.:@-])';
-    const pattern = new RegExp(`(?<![\\w.-])${escaped}${end}`);
+    const pattern = new RegExp(`(?<![\\w.-])${RegExp.escape(short)}${end}`);
     return texts.some((text) => pattern.test(text));
   };
 }

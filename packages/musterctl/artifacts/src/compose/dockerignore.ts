@@ -37,7 +37,7 @@ function ruleOf(line: string): Rule {
     if (token === '*') return '[^/]*';
     if (token === '?') return '[^/]';
     if (token.length > 2) return token;
-    return token.slice(-1).replace(/\W/, '\\$&');
+    return RegExp.escape(token.slice(-1));
   });
 
   // A pattern that matches a folder also matches all that is inside it.

@@ -5,7 +5,7 @@
  * `v2.0.0-rc1` and `vendor-import` to production. `v*-rc*` follows release candidates on purpose.
  */
 export function highestMatchingTag(tags: readonly string[], pattern: string): string | undefined {
-  const literals = pattern.split(/\*+/).map((part) => part.replace(/[^\w-]/g, '\\$&'));
+  const literals = pattern.split(/\*+/).map((part) => RegExp.escape(part));
   const expression = new RegExp(`^${literals.join(String.raw`(\d+(?:\.\d+)*)`)}$`);
   const matches = tags.flatMap((tag) => {
     const [, ...versions] = expression.exec(tag) ?? [];

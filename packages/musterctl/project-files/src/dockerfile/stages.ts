@@ -86,7 +86,7 @@ function stagesUsedBy(stage: Stage, stages: readonly Stage[], followsVariables: 
   const isNamed = (reference: string, { name }: Stage): boolean => {
     if (name === undefined) return false;
     if (!followsVariables || !reference.includes('$')) return name === reference;
-    const fixed = reference.split(/\$\w+|\$\{[^}]*\}/).map((part) => part.replace(/\W/g, '\\$&'));
+    const fixed = reference.split(/\$\w+|\$\{[^}]*\}/).map((part) => RegExp.escape(part));
     return new RegExp(`^${fixed.join('.*')}$`).test(name);
   };
   const references = stage.instructions
