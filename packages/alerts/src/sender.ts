@@ -3,7 +3,7 @@ import type { UnitCommandRequest } from '@muster/control/runs/run-own-command';
 import type { ExecResult } from '@muster/core/interfaces/exec';
 import type { AlertSettingsRegistry } from '@muster/core/interfaces/unit-registry';
 import type { AlertEvent, AlertState, NotifySettings } from '@muster/core/model/notify';
-import { messageOf } from '@muster/core/runtime/errors';
+import { errorCodeOf, messageOf } from '@muster/core/runtime/errors';
 import { shortList } from '@muster/core/text/first-few';
 import { adaptToChat } from './chat-requests.ts';
 import { statusStep } from './next-steps.ts';
@@ -118,7 +118,7 @@ async function call(
     return { why, status, retryAfterMs: retryAfterMsOf(headers['retry-after'] ?? '') };
   } catch (error) {
     // Prefer the code of Node's errors, because their messages reveal the host.
-    return { why: `the call of the ${what} has failed: ${Object(error).code ?? messageOf(error)}` };
+    return { why: `the call of the ${what} has failed: ${errorCodeOf(error) || messageOf(error)}` };
   }
 }
 

@@ -5,7 +5,7 @@ import { bundleLimits, makeManifestInSteps } from '@muster/core/files/manifest';
 import type { Manifest, ManifestEntry } from '@muster/core/files/manifest';
 import { pathBelow } from '@muster/core/files/paths';
 import { CommandFailedError } from '@muster/core/runtime/command-errors';
-import { InvalidInputError } from '@muster/core/runtime/errors';
+import { InvalidInputError, errorCodeOf } from '@muster/core/runtime/errors';
 import { escapeControls } from '@muster/core/text/printable';
 import type { BuilderChannel } from './builder-channel.ts';
 
@@ -85,8 +85,8 @@ async function* readWords(
       await setImmediate();
     }
   } catch (error) {
-    const isZlibError = String(Object(error).code).startsWith('Z_');
-    throw isZlibError ? damagedListingError(label) : error;
+    // The codes of zlib's errors begin with `Z_`.
+    throw errorCodeOf(error).startsWith('Z_') ? damagedListingError(label) : error;
   }
 }
 

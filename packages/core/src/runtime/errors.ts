@@ -119,6 +119,15 @@ export function errorCodeOf(error: unknown): string {
   return typeof error === 'object' && error !== null && 'code' in error ? String(error.code) : '';
 }
 
+/** Names an error in a message: by its code, such as `ENOENT`, or by its text if it has none. */
+export function errorCodeOrText(error: unknown): string {
+  return errorCodeOf(error) || String(error);
+}
+
+export function hasErrorCode(error: unknown, ...codes: readonly string[]): boolean {
+  return codes.includes(errorCodeOf(error));
+}
+
 /** Returns the result of a synchronous call, or null if it throws, whatever the reason is. */
 export function tryOrNull<T>(attempt: () => T): T | null {
   try {

@@ -1,8 +1,7 @@
 import { readFileSync, readlinkSync } from 'node:fs';
 import type { InheritedSocket } from '@muster/api/listen/listener';
-import { MusterError } from '@muster/core/runtime/errors';
+import { MusterError, errorCodeOrText } from '@muster/core/runtime/errors';
 import type { Environment } from '@muster/host/config/config-sources';
-import { errorCode } from '@muster/host/runtime/error-code';
 
 /** The data that systemd passes for socket activation is invalid. */
 class ActivationError extends MusterError {
@@ -70,7 +69,7 @@ function inodeOf(fd: number, name: string): string {
   try {
     target = readlinkSync(`/proc/self/fd/${fd}`);
   } catch (cause) {
-    throw new ActivationError(`${what}, which is not open (${errorCode(cause)})`, { cause });
+    throw new ActivationError(`${what}, which is not open (${errorCodeOrText(cause)})`, { cause });
   }
   const [, inode] = /^socket:\[(\d+)\]$/.exec(target) ?? [];
   if (inode === undefined) throw new ActivationError(`${what}, which is no socket but ${target}`);

@@ -1,7 +1,6 @@
 import { Worker } from 'node:worker_threads';
 import type { MessagePort } from 'node:worker_threads';
 import { Mutex } from '@muster/core/runtime/concurrency';
-import { errorCodeOf } from '@muster/core/runtime/errors';
 import { createDiskOperations } from './operations.ts';
 import type { DiskOperations } from './operations.ts';
 
@@ -116,8 +115,4 @@ function serve(port: MessagePort, work: Record<string, (...args: unknown[]) => u
 /** Splits a list into batches that the worker thread handles quickly and that are cheap to copy. */
 export function* splitDiskBatches<T>(items: readonly T[], size = 1_000): Generator<readonly T[]> {
   for (let at = 0; at < items.length; at += size) yield items.slice(at, at + size);
-}
-
-export function hasErrorCode(error: unknown, ...codes: readonly string[]): boolean {
-  return codes.includes(errorCodeOf(error));
 }

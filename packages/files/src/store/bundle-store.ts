@@ -11,11 +11,11 @@ import type {
 } from '@muster/core/interfaces/bundle-store';
 import type { Digest } from '@muster/core/model/bundle';
 import type { Unsubscribe } from '@muster/core/runtime/clock';
-import { NotFoundError } from '@muster/core/runtime/errors';
+import { NotFoundError, hasErrorCode } from '@muster/core/runtime/errors';
 import { Listeners } from '@muster/core/runtime/listeners';
 import type { Log } from '@muster/core/runtime/log';
 import { abortable, linkSignals } from '@muster/core/runtime/signals';
-import { DiskIoThread, hasErrorCode } from '../disk/disk.ts';
+import { DiskIoThread } from '../disk/disk.ts';
 import { inflate } from '../stream/inflate.ts';
 import { fileMismatchError, gzipChunks } from '../stream/pack.ts';
 import { forEachInSlices } from './in-slices.ts';

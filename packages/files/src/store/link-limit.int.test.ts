@@ -1,6 +1,6 @@
 import { linkSync, mkdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { hasErrorCode } from '../disk/disk.ts';
+import { hasErrorCode } from '@muster/core/runtime/errors';
 import { add, digestAt, bundleOf, useStores } from '../testing/test-store.ts';
 
 const stores = useStores();

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { MusterError, TextEncodingError } from '@muster/core/runtime/errors';
+import { MusterError, TextEncodingError, errorCodeOrText } from '@muster/core/runtime/errors';
 import { decodeLeniently, decodeText } from '@muster/core/text/decode-text';
 import type { ConfigKey } from './config-keys.ts';
 import type { Config } from './config-model.ts';
@@ -14,7 +14,6 @@ import {
   restoreInterruptedMessage,
 } from './membership.ts';
 import { currentListenAddress } from './own-address.ts';
-import { errorCode } from '../runtime/error-code.ts';
 import { readFileWithSizeLimit } from '../runtime/read-file.ts';
 import { resolveConfig } from './resolve-config.ts';
 import type { RawConfigSources } from './resolve-config.ts';
@@ -100,7 +99,7 @@ type DecodedConfig = Pick<LoadedConfig, 'misread'> & { readonly text: string };
 /** Returns null if there is no file and `--config` names none. */
 async function readConfigFile(path: string, required: boolean): Promise<DecodedConfig | null> {
   const bytes = await readFileWithSizeLimit(path).catch((cause: unknown) => {
-    const code = errorCode(cause);
+    const code = errorCodeOrText(cause);
     if (code === 'ENOENT' && !required) return null;
     throw new ConfigError([`cannot read the configuration file ${path} (${code})`], { cause });
   });
@@ -142,7 +141,7 @@ async function unreadableFiles(config: Config): Promise<readonly string[]> {
   const problems: string[] = [];
   for (const [key, path] of files) {
     if (path === undefined || path === '') continue;
-    const code = await readFileWithSizeLimit(path).then(() => null, errorCode);
+    const code = await readFileWithSizeLimit(path).then(() => null, errorCodeOrText);
     if (code !== null) problems.push(`${key} names ${path}, which cannot be read (${code})`);
   }
   return problems;

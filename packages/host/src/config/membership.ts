@@ -1,8 +1,8 @@
 import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
+import { errorCodeOrText, hasErrorCode } from '@muster/core/runtime/errors';
 import { isJsonObject } from '@muster/core/text/json-fields';
-import { errorCode } from '../runtime/error-code.ts';
 
 export const ports = { api: 7450, etcd: 7451, peers: 7452 } as const;
 
@@ -107,8 +107,8 @@ export async function readMembership(state: string): Promise<Membership | string
   } catch (error) {
     if (error instanceof SyntaxError) return damaged;
     // EACCES is ignored so that unprivileged users can run --check. They cannot run musterd here.
-    if (['ENOENT', 'ENOTDIR', 'EACCES'].includes(errorCode(error))) return null;
-    return `cannot read ${path} (${errorCode(error)})`;
+    if (hasErrorCode(error, 'ENOENT', 'ENOTDIR', 'EACCES')) return null;
+    return `cannot read ${path} (${errorCodeOrText(error)})`;
   }
 }
 

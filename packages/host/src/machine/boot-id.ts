@@ -1,8 +1,7 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { MusterError } from '@muster/core/runtime/errors';
+import { MusterError, errorCodeOrText } from '@muster/core/runtime/errors';
 import { runProgram } from '@muster/systemd/programs/run-program';
-import { errorCode } from '../runtime/error-code.ts';
 
 /** A required property of this machine is missing, such as its machine-id. */
 export class FactsError extends MusterError {
@@ -24,7 +23,7 @@ export async function readBootId(): Promise<string> {
   const path = '/proc/sys/kernel/random/boot_id';
   // In a container of systemd-nspawn, this is the id of the container.
   const kernelId = await readFile(path, 'utf8').catch((cause: unknown) => {
-    throw new FactsError(`cannot read ${path} (${errorCode(cause)})`, { cause });
+    throw new FactsError(`cannot read ${path} (${errorCodeOrText(cause)})`, { cause });
   });
   return composeBootId(kernelId.trim(), await readSoftReboots());
 }

@@ -1,6 +1,6 @@
 import { watch } from 'node:fs';
 import type { FSWatcher } from 'node:fs';
-import { errorCode } from './error-code.ts';
+import { hasErrorCode } from '@muster/core/runtime/errors';
 
 /** Starts to watch a file, a directory, or one entry of it. Call it before reading the path. */
 export type AddFileWatch = (path: string, entry?: string) => void;
@@ -23,7 +23,7 @@ export class InotifyWatches {
       });
       this.#watchers.push(watcher.on('error', this.#onChange));
     } catch (error) {
-      if (!['ENOENT', 'ENOTDIR'].includes(errorCode(error))) this.isComplete = false;
+      if (!hasErrorCode(error, 'ENOENT', 'ENOTDIR')) this.isComplete = false;
     }
   };
 

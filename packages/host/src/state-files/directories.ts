@@ -1,8 +1,7 @@
 import { constants } from 'node:fs';
 import { access, mkdir } from 'node:fs/promises';
-import { MusterError, fallbackOnErrorCodes } from '@muster/core/runtime/errors';
+import { MusterError, errorCodeOrText, fallbackOnErrorCodes } from '@muster/core/runtime/errors';
 import type { Config } from '../config/config-model.ts';
-import { errorCode } from '../runtime/error-code.ts';
 
 /** A directory that musterd needs cannot be created or written. */
 class DirectoryError extends MusterError {
@@ -29,7 +28,7 @@ async function prepare(path: string, mode: number, name: string, hint: string): 
     // The kernel remounts a damaged file system read-only. musterd must still run to stop units.
     await access(path, constants.W_OK).catch(fallbackOnErrorCodes(['EROFS'], undefined));
   } catch (error) {
-    const sentence = `cannot use ${path} as ${name} directory (${errorCode(error)})${hint}`;
+    const sentence = `cannot use ${path} as ${name} directory (${errorCodeOrText(error)})${hint}`;
     throw new DirectoryError(sentence, { cause: error });
   }
 }

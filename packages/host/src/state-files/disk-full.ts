@@ -1,9 +1,9 @@
 import { open } from 'node:fs/promises';
-import { errorCode } from '../runtime/error-code.ts';
+import { hasErrorCode } from '@muster/core/runtime/errors';
 
 /** Whether a write has failed because the file system has no free block or inode for this user. */
 export function isDiskFullError(error: unknown): boolean {
-  return ['ENOSPC', 'EDQUOT'].includes(errorCode(error));
+  return hasErrorCode(error, 'ENOSPC', 'EDQUOT');
 }
 
 /**

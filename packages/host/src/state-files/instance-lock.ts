@@ -1,8 +1,7 @@
 import { closeSync, existsSync, ftruncateSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { MusterError, succeeds } from '@muster/core/runtime/errors';
+import { MusterError, errorCodeOf, errorCodeOrText, succeeds } from '@muster/core/runtime/errors';
 import { runProgram } from '@muster/systemd/programs/run-program';
-import { errorCode } from '../runtime/error-code.ts';
 
 /** Another musterd uses the same directory. */
 export class AlreadyRunningError extends MusterError {
@@ -45,8 +44,8 @@ function openLockFile(path: string): number {
     // Append mode does not truncate the file, which may contain the pid of the lock's owner.
     return openSync(path, 'a+', 0o600);
   } catch (error) {
-    if (errorCode(error) === 'EROFS' && existsSync(path)) return openSync(path, 'r');
-    const sentence = `cannot open the lock file ${path} (${errorCode(error)})`;
+    if (errorCodeOf(error) === 'EROFS' && existsSync(path)) return openSync(path, 'r');
+    const sentence = `cannot open the lock file ${path} (${errorCodeOrText(error)})`;
     throw new InstanceLockError(sentence, { cause: error });
   }
 }

@@ -4,8 +4,7 @@ import { acmeAccountCredential, acmeRootCredential } from '@muster/core/model/cr
 import { parseExternalAccount } from '@muster/core/routes/external-account';
 import { backoffMs } from '@muster/core/runtime/backoff';
 import type { Clock } from '@muster/core/runtime/clock';
-import { messageOf } from '@muster/core/runtime/errors';
-import { errorCode } from '@muster/host/runtime/error-code';
+import { errorCodeOrText, messageOf } from '@muster/core/runtime/errors';
 import { signAccountBinding, signAcmeRequest } from './account-key.ts';
 import { errorFromResponse, parseAcmeResponse, parseRetryAfter } from './acme-responses.ts';
 import { AcmeError } from './issuers.ts';
@@ -168,7 +167,7 @@ export class AcmeOrderClient {
     const headers = body === undefined ? {} : { 'content-type': 'application/jose+json' };
     const options = { method, headers, body, ca, signal, limitMs: requestTimeoutMs };
     const answer = await httpRequestOnce(url, options).catch((error: unknown) => {
-      const isUntrusted = untrustedCodes.test(errorCode(error));
+      const isUntrusted = untrustedCodes.test(errorCodeOrText(error));
       const remedy = isUntrusted
         ? `; store its root certificate: musterctl secret set ${acmeRootCredential} FILE`
         : '';

@@ -1,7 +1,7 @@
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import type { Clock } from '@muster/core/runtime/clock';
-import { errorCode } from '@muster/host/runtime/error-code';
+import { errorCodeOrText } from '@muster/core/runtime/errors';
 import { formatHaproxyCommand, haproxyStateQuery, parseHaproxyState } from '../haproxy/commands.ts';
 import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
 import { countersQuery, parseCounters } from '../haproxy/counters.ts';
@@ -138,7 +138,7 @@ function ask(
       giveUp();
     });
     socket.on('error', (error) => {
-      const code = errorCode(error);
+      const code = errorCodeOrText(error);
       if (['ENOENT', 'ECONNREFUSED'].includes(code)) resolve(null);
       else if (!['ECONNRESET', 'EPIPE'].includes(code))
         reject(new Error(`cannot ask HAProxy at ${path} (${code})`));

@@ -3,9 +3,8 @@ import { chmod, chown, mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '@muster/core/runtime/clock';
-import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
+import { errorCodeOrText, fallbackOnErrorCodes } from '@muster/core/runtime/errors';
 import type { Config } from '@muster/host/config/config-model';
-import { errorCode } from '@muster/host/runtime/error-code';
 import { readFileIfPresent, writeFileAtomically } from '@muster/host/state-files/atomic-file';
 import { certificateFileName, renderHaproxyConfig, renderCrtList } from '../haproxy/config-file.ts';
 import { credentialsInProxyConfig } from '../haproxy/structure.ts';
@@ -189,7 +188,7 @@ export class LocalHaproxy implements HaproxyDriver {
       await rm(`${path}.tmp`, { force: true });
       await writeFileAtomically(path, content, { mode: 0o640, gid }, `${path}.tmp`);
     } catch (cause) {
-      throw new Error(`cannot write to ${this.#directory} (${errorCode(cause)})`, { cause });
+      throw new Error(`cannot write to ${this.#directory} (${errorCodeOrText(cause)})`, { cause });
     }
   }
 }

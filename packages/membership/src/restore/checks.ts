@@ -1,13 +1,12 @@
 import { lstat, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { UnpackedBackup } from '@muster/cluster-backup/unpack';
-import { InvalidInputError } from '@muster/core/runtime/errors';
+import { InvalidInputError, errorCodeOrText } from '@muster/core/runtime/errors';
 import { manualPage } from '@muster/core/runtime/manual';
 import { decodeLeniently } from '@muster/core/text/decode-text';
 import { tlsPaths } from '@muster/host/config/membership';
 import type { Membership } from '@muster/host/config/membership';
 import { currentListenAddress } from '@muster/host/config/own-address';
-import { errorCode } from '@muster/host/runtime/error-code';
 import { readFileIfPresent } from '@muster/host/state-files/atomic-file';
 import { EtcdIdentityFile } from '@muster/host/state-files/store-identity-file';
 import type { BackupClusterInfo } from '@muster/registry/members/restored-data';
@@ -129,7 +128,7 @@ export async function readAgeKeyFile(path: string): Promise<string> {
     throw new InvalidInputError(
       secretKey.test(path)
         ? '--identity takes the name of a key file, not the key itself'
-        : `cannot read --identity ${path} (${errorCode(error)})`,
+        : `cannot read --identity ${path} (${errorCodeOrText(error)})`,
     );
   });
   const text = decodeLeniently(bytes);

@@ -3,13 +3,12 @@ import { networkInterfaces } from 'node:os';
 import { resolve } from 'node:path';
 import type { InitRequest } from '@muster/core/interfaces/setup';
 import { isPublicAddress, publicAddressWarning } from '@muster/core/model/firewall';
-import { InvalidInputError } from '@muster/core/runtime/errors';
+import { InvalidInputError, errorCodeOrText } from '@muster/core/runtime/errors';
 import { etcdEndpointFormat } from '@muster/host/config/config-values';
 import { hostAndPort, ports } from '@muster/host/config/membership';
 import type { EtcdConnectionConfig } from '@muster/host/config/membership';
 import { isOwnAddress } from '@muster/host/config/own-address';
 import { readMachineAddress } from '@muster/host/machine/facts';
-import { errorCode } from '@muster/host/runtime/error-code';
 import { readOwnAddresses } from '@muster/network/firewall/firewall-host';
 import {
   installedEtcdVersion,
@@ -77,7 +76,9 @@ export function checkPortIsFree(
   return new Promise((done) => {
     const server = createServer((socket) => socket.destroy());
     server.once('error', (error) => {
-      done(`cannot listen on ${where} (${errorCode(error)}); "ss -ltnp" shows who uses the port`);
+      done(
+        `cannot listen on ${where} (${errorCodeOrText(error)}); "ss -ltnp" shows who uses the port`,
+      );
     });
     server.listen(ports[service], address, () => server.close(() => done(null)));
   });

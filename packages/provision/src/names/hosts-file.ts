@@ -2,7 +2,7 @@ import { existsSync, lstatSync, renameSync } from 'node:fs';
 import type { Stats } from 'node:fs';
 import { open, realpath, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { errorCode } from '@muster/host/runtime/error-code';
+import { errorCodeOf } from '@muster/core/runtime/errors';
 import type { AddFileWatch } from '@muster/host/runtime/inotify-watches';
 import { syncDirectory } from '@muster/host/state-files/atomic-file';
 import { runProgram } from '@muster/systemd/programs/run-program';
@@ -74,7 +74,7 @@ export class HostsFile {
       await this.release(maxReplaced);
       return true;
     } catch (error) {
-      if (!notReplaceable.includes(errorCode(error))) throw error;
+      if (!notReplaceable.includes(errorCodeOf(error))) throw error;
       return await writeHostsInPlace(target, lines);
     } finally {
       if (!this.#replaced.includes(file)) await file.handle.close();

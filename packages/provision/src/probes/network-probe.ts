@@ -5,9 +5,9 @@ import { connect, isIP, isIPv6 } from 'node:net';
 import type { Socket } from 'node:net';
 import type { ProbeRequest, ProbeResult } from '@muster/core/interfaces/prober';
 import type { Probe } from '@muster/core/model/check-state';
+import { errorCodeOrText } from '@muster/core/runtime/errors';
 import { escapeControls } from '@muster/core/text/printable';
 import { formatTimeSpan } from '@muster/core/text/time-span';
-import { errorCode } from '@muster/host/runtime/error-code';
 
 export type NetworkProbe = Extract<Probe, { port: number }>;
 
@@ -181,7 +181,7 @@ export function truncateText(text: string, length: number): string {
 }
 
 function answerTo(error: Error): Answer {
-  const code = errorCode(error);
+  const code = errorCodeOrText(error);
   if (shortages.includes(code)) return { type: 'void', reason: `cannot connect: ${code}` };
   if (code === 'ECONNREFUSED') return failed('refused', 'connection refused');
   if (code === 'ECONNRESET' || code === 'EPIPE')

@@ -1,7 +1,6 @@
 import { EventEmitter } from 'node:events';
 import { Socket } from 'node:net';
 import { inspect } from 'node:util';
-import { isNativeError } from 'node:util/types';
 import { SystemdUnavailableError } from '@muster/core/runtime/errors';
 import { DBusError, Message, MessageFlag, MessageType, Variant, sessionBus } from 'dbus-next';
 import type { MessageBus } from 'dbus-next';
@@ -211,7 +210,7 @@ function toMessage({ body = [], ...call }: BusCall): Message {
 }
 
 function text(error: unknown): string {
-  return isNativeError(error) ? error.message : inspect(error);
+  return Error.isError(error) ? error.message : inspect(error);
 }
 
 function privatePart<T>(

@@ -1,6 +1,5 @@
 import { linkSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { getSystemErrorMap } from 'node:util';
-import { isNativeError } from 'node:util/types';
 import { messageOf, MusterError, succeeds } from '@muster/core/runtime/errors';
 
 /** muster could not write a file, for example because the file system is full or read-only. */
@@ -9,7 +8,7 @@ export class CannotWriteError extends MusterError {
 
   /** Wraps a system error with the path, which Node's own error for a full disk omits. */
   static of(path: string, cause: unknown): CannotWriteError {
-    const errno: unknown = isNativeError(cause) ? Reflect.get(cause, 'errno') : undefined;
+    const errno: unknown = Error.isError(cause) ? Reflect.get(cause, 'errno') : undefined;
     const known = typeof errno === 'number' ? getSystemErrorMap().get(errno) : undefined;
     return new CannotWriteError(`cannot write ${path}: ${known?.[1] ?? messageOf(cause)}`, {
       cause,
@@ -26,7 +25,7 @@ export function withWriteErrorPath<T>(path: string, write: () => T): T {
   try {
     return write();
   } catch (cause) {
-    throw isNativeError(cause) ? CannotWriteError.of(path, cause) : cause;
+    throw Error.isError(cause) ? CannotWriteError.of(path, cause) : cause;
   }
 }
 
