@@ -157,3 +157,8 @@ export function fallbackOnErrorCodes<T>(codes: readonly string[], value: T): (er
     throw error;
   };
 }
+
+/** A function for `catch` that turns the error for a missing file into null. */
+export function nullIfMissing(error: unknown): null {
+  return fallbackOnErrorCodes(['ENOENT'], null)(error);
+}

@@ -3,11 +3,12 @@ import type { Stats } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import type { DataCopy } from '@muster/core/data/copies';
 import type { DirectoryMeasurement, FoundDirectory } from '@muster/core/model/data-copy';
-import { ConflictError, errorCodeOf } from '@muster/core/runtime/errors';
+import { ConflictError } from '@muster/core/runtime/errors';
 import { runProgram } from '@muster/systemd/programs/run-program';
 import copies from '../scripts/copies.sh' with { type: 'text' };
 import directories from '../scripts/directories.sh' with { type: 'text' };
 import { imageFile } from './disk-images.ts';
+import { readIfPresent } from './read-if-present.ts';
 
 export const copiesScript = [directories, copies].join('\n');
 
@@ -55,12 +56,12 @@ export function findDirectories(watched: WatchedDirectory, root = ''): FoundDire
 
 /** Returns the units whose data a move has copied to this machine. See `step_release` in move.sh. */
 export function receivedUnits(root = ''): string[] {
-  return nullIfMissing(() => readdirSync(`${root}/var/lib/.muster-received`)) ?? [];
+  return readIfPresent(() => readdirSync(`${root}/var/lib/.muster-received`)) ?? [];
 }
 
 function renamedPathsOf(stem: string, root: string): string[] {
   const [parent, name] = [dirname(stem), basename(stem)];
-  return (nullIfMissing(() => readdirSync(root + parent)) ?? [])
+  return (readIfPresent(() => readdirSync(root + parent)) ?? [])
     .filter((entry) => entry.startsWith(name) && endingPattern.test(entry.slice(name.length)))
     .map((entry) => `${parent}/${entry}`)
     .filter((path) => statsOf(root + path)?.isDirectory() || isImage(root + path))
@@ -98,16 +99,7 @@ function isImage(path: string): boolean {
 }
 
 function statsOf(path: string): Stats | null {
-  return nullIfMissing(() => lstatSync(path));
-}
-
-function nullIfMissing<T>(read: () => T): T | null {
-  try {
-    return read();
-  } catch (error) {
-    if (['ENOENT', 'ENOTDIR'].includes(errorCodeOf(error))) return null;
-    throw error;
-  }
+  return readIfPresent(() => lstatSync(path));
 }
 
 export async function measureDirectory(path: string, now: number): Promise<DirectoryMeasurement> {

@@ -16,10 +16,11 @@ import type {
   StorageAnswer,
 } from '@muster/agent/prepare/empty-start-guard';
 import type { BackupGroup, UncheckedStart } from '@muster/core/model/backup-group';
-import { errorCodeOf, tryOrNull } from '@muster/core/runtime/errors';
+import { tryOrNull } from '@muster/core/runtime/errors';
 import { backupRecordDirectory } from './backup-records.ts';
 import { isProvenCopy } from './copy-proof.ts';
 import { imageFile, isMounted } from './disk-images.ts';
+import { readIfPresent } from './read-if-present.ts';
 
 interface DataDirectory {
   readonly path: string;
@@ -126,7 +127,7 @@ export class BackedUpUnitStartMarkers implements StartMarkerStore {
       const places = [path.replace('/var/lib', '$&/private'), path];
       const image = places.find((each) => existsSync(imageFile(each)));
       const real = image ?? places.find(hasEntries) ?? places.find(existsSync) ?? path;
-      const stats = nullIfMissing(() => statSync(image === undefined ? real : imageFile(image)));
+      const stats = readIfPresent(() => statSync(image === undefined ? real : imageFile(image)));
       // After a boot, an image is mounted only once its unit may start.
       const isHidden = image !== undefined && !isMounted(image);
       const hasData = isHidden ? !this.isWaiting(unit) : hasEntries(real);
@@ -135,7 +136,7 @@ export class BackedUpUnitStartMarkers implements StartMarkerStore {
   }
 
   #read(name: string): string | null {
-    return nullIfMissing(() => readFileSync(join(this.#directory, name), 'utf8'));
+    return readIfPresent(() => readFileSync(join(this.#directory, name), 'utf8'));
   }
 
   #write(name: string, text: string): void {
@@ -154,20 +155,11 @@ function replacedAmong(directories: readonly DataDirectory[], marker: string): D
 
 /** Reads only one entry, because a directory may have millions. */
 function hasEntries(path: string): boolean {
-  const directory = nullIfMissing(() => opendirSync(path, { bufferSize: 1 }));
+  const directory = readIfPresent(() => opendirSync(path, { bufferSize: 1 }));
   if (directory === null) return false;
   try {
     return directory.readSync() !== null;
   } finally {
     directory.closeSync();
-  }
-}
-
-function nullIfMissing<T>(read: () => T): T | null {
-  try {
-    return read();
-  } catch (error) {
-    if (['ENOENT', 'ENOTDIR'].includes(errorCodeOf(error))) return null;
-    throw error;
   }
 }

@@ -3,7 +3,7 @@ import { open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { isDigest, parseManifest } from '@muster/core/files/manifest';
 import type { FileEntry, Manifest, ManifestEntry } from '@muster/core/files/manifest';
 import type { Digest } from '@muster/core/model/bundle';
-import { InvalidInputError, fallbackOnErrorCodes, hasErrorCode } from '@muster/core/runtime/errors';
+import { InvalidInputError, hasErrorCode, nullIfMissing } from '@muster/core/runtime/errors';
 import { splitDiskBatches, diskBatchLimits } from '../disk/disk.ts';
 import type { DiskIoThread } from '../disk/disk.ts';
 import type { FsEntryToCreate } from '../disk/operations.ts';
@@ -241,7 +241,7 @@ export function fileEntriesOf(entries: readonly ManifestEntry[]): FileEntry[] {
 
 /** Returns the names in a folder, or null if it does not exist. */
 export function listFolder(folder: string): Promise<string[] | null> {
-  return readdir(folder).catch(fallbackOnErrorCodes(['ENOENT'], null));
+  return readdir(folder).catch(nullIfMissing);
 }
 
 async function writeSynced(path: string, content: Uint8Array): Promise<void> {

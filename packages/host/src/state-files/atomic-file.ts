@@ -1,4 +1,4 @@
-import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
+import { nullIfMissing } from '@muster/core/runtime/errors';
 import { randomUUID } from 'node:crypto';
 import { open, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -46,5 +46,5 @@ export async function syncDirectory(path: string): Promise<void> {
 
 /** Returns null only if the file does not exist. Any other failure throws. */
 export function readFileIfPresent(path: string): Promise<string | null> {
-  return readFile(path, 'utf8').catch(fallbackOnErrorCodes(['ENOENT'], null));
+  return readFile(path, 'utf8').catch(nullIfMissing);
 }

@@ -1,6 +1,6 @@
 import { lstat, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errorCodeOf } from '@muster/core/runtime/errors';
+import { nullIfMissing } from '@muster/core/runtime/errors';
 import { runProgram } from '@muster/systemd/programs/run-program';
 import script from './cache-folder.sh' with { type: 'text' };
 
@@ -61,11 +61,6 @@ export async function isEmptyFolder({ path }: CacheFolder): Promise<boolean> {
 
 async function namesIn(directory: string): Promise<string[]> {
   return (await readdir(directory).catch(nullIfMissing)) ?? [];
-}
-
-function nullIfMissing(error: unknown): null {
-  if (errorCodeOf(error) === 'ENOENT') return null;
-  throw error;
 }
 
 /** Runs an action of cache-folder.sh, and returns the words of its reply. */

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { lstat, mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Revision } from '@muster/core/model/unit';
-import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
+import { nullIfMissing } from '@muster/core/runtime/errors';
 import type { CredentialDiskStore } from '@muster/agent/credentials/local-credentials';
 import type { Config } from '@muster/host/config/config-model';
 import { readFileIfPresent, writeFileAtomically } from '@muster/host/state-files/atomic-file';
@@ -168,4 +168,3 @@ async function write(directory: string, name: string, content: string | Uint8Arr
 }
 
 const digestOf = (value: Uint8Array): string => createHash('sha256').update(value).digest('hex');
-const nullIfMissing = fallbackOnErrorCodes(['ENOENT'], null);
