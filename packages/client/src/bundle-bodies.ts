@@ -6,8 +6,8 @@ import { selectedFiles } from '@muster/core/files/selection';
 import type { FileSelection } from '@muster/core/files/selection';
 import type { BundleContentStream } from '@muster/core/interfaces/bundle-store';
 import type { Digest } from '@muster/core/model/bundle';
+import { collectBytes } from '@muster/core/runtime/collect-bytes';
 import { InvalidInputError } from '@muster/core/runtime/errors';
-import { collectBody } from './read-response.ts';
 
 /** A manifest is text, half of it hex digits, so gzip always makes a large one smaller. */
 export const maxGzippedManifestBytes = bundleLimits.manifestBytes;
@@ -70,10 +70,11 @@ export async function* encodeBundleUpload(
 }
 
 /** Collects a body up to a size limit, because an untrusted worker could exhaust the memory. */
-export function collectLimitedBody(
+export async function collectLimitedBody(
   answer: AsyncIterable<Uint8Array>,
   maxBytes = maxShortBytes,
 ): Promise<Buffer> {
-  const tooLong = (): Error => new InvalidInputError(`the answer has more than ${maxBytes} bytes`);
-  return collectBody(answer, { maxBytes, tooLong });
+  const body = await collectBytes(answer, maxBytes);
+  if (body === null) throw new InvalidInputError(`the answer has more than ${maxBytes} bytes`);
+  return body;
 }

@@ -1,4 +1,5 @@
 import type { IncomingMessage } from 'node:http';
+import { collectBytes } from '@muster/core/runtime/collect-bytes';
 import { tryOrNull } from '@muster/core/runtime/errors';
 import type { ErrorBody } from '@muster/protocol/bodies';
 import { ApiError } from './api-error.ts';
@@ -28,7 +29,7 @@ export async function readResponseText(
 ): Promise<string> {
   const response = await sendRequest(transport, call);
   await throwIfError(transport, response);
-  const body = await collectBody(readResponseBody(transport, response));
+  const body = await collectBytes(readResponseBody(transport, response));
   return decoded(call, response, body).toString();
 }
 
@@ -44,14 +45,8 @@ export async function throwIfError(
 ): Promise<void> {
   const status = response.statusCode ?? 0;
   if (status >= 200 && status < 300) return;
-  const pieces: Uint8Array[] = [];
-  let size = 0;
-  for await (const piece of readResponseBody(transport, response)) {
-    size += piece.length;
-    if (size > maxErrorBytes) break;
-    pieces.push(piece);
-  }
-  throw new ApiError(status, parseErrorBody(status, Buffer.concat(pieces).toString('utf8')));
+  const body = await collectBytes(readResponseBody(transport, response), maxErrorBytes);
+  throw new ApiError(status, parseErrorBody(status, body?.toString() ?? ''));
 }
 
 /** Parses an error body. A proxy in front of musterd may send one in another format. */
@@ -78,19 +73,4 @@ export function parseJsonResponse<T>({ endpoint }: TransportOptions, text: strin
 export function readEtcdOutageStart(value: unknown): number | null {
   if (typeof value !== 'object' || value === null || !('silentSince' in value)) return null;
   return typeof value.silentSince === 'number' ? value.silentSince : null;
-}
-
-/** Collects a whole body. If it has more than `maxBytes`, this throws the error from `tooLong`. */
-export async function collectBody(
-  chunks: AsyncIterable<Uint8Array>,
-  limit?: { readonly maxBytes: number; readonly tooLong: () => Error },
-): Promise<Buffer> {
-  const pieces: Uint8Array[] = [];
-  let size = 0;
-  for await (const piece of chunks) {
-    size += piece.length;
-    if (limit !== undefined && size > limit.maxBytes) throw limit.tooLong();
-    pieces.push(piece);
-  }
-  return Buffer.concat(pieces);
 }

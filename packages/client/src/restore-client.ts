@@ -1,9 +1,10 @@
 import type { SignedRestoreNotice } from '@muster/core/recovery/notice';
+import { collectBytes } from '@muster/core/runtime/collect-bytes';
 import type { AcceptRestoreRequest, KeptCopiesReleasedBody } from '@muster/protocol/bodies';
 import { longPoll } from './calls.ts';
 import type { Call } from './calls.ts';
 import { UnreachableError } from './endpoint.ts';
-import { collectBody, streamResponseBody } from './read-response.ts';
+import { streamResponseBody } from './read-response.ts';
 import type { HttpRequestSpec, TransportOptions } from './transport.ts';
 
 /** The part of `ApiClient` about the hold after a restore, and about kept units. */
@@ -34,8 +35,9 @@ export function restoreNoticeClient(transport: TransportOptions) {
   const textOf = async (request: Omit<HttpRequestSpec, 'path' | 'silenceMs'>): Promise<string> => {
     const path = '/v1/local/store';
     const answer = streamResponseBody(transport, { ...request, path, silenceMs: null });
-    const tooLong = (): Error => new UnreachableError('the answer is too long');
-    return (await collectBody(answer, { maxBytes: maxAnswerBytes, tooLong })).toString();
+    const body = await collectBytes(answer, maxAnswerBytes);
+    if (body === null) throw new UnreachableError('the answer is too long');
+    return body.toString();
   };
   return {
     localStore: (signal: AbortSignal) => textOf({ method: 'GET', signal }),

@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { hash } from 'node:crypto';
+import { collectBytes } from '@muster/core/runtime/collect-bytes';
 import { structuredPatch } from 'diff';
 import type { ApiClient } from '@muster/client/client';
 import type { FileEntry, Manifest } from '@muster/core/files/manifest';
@@ -127,13 +128,9 @@ async function unpack(
   chunks: AsyncIterable<Uint8Array>,
   signal: AbortSignal,
 ): Promise<Map<string, Buffer>> {
-  let unread = files.reduce((sum, { size }) => sum + size, 0);
-  const pieces: Uint8Array[] = [];
-  for await (const piece of inflate(chunks, files, signal)) {
-    if ((unread -= piece.length) < 0) return new Map();
-    pieces.push(piece);
-  }
-  let rest = Buffer.concat(pieces);
+  const bytes = files.reduce((sum, { size }) => sum + size, 0);
+  let rest = await collectBytes(inflate(chunks, files, signal), bytes);
+  if (rest === null) return new Map();
   const contents = new Map<string, Buffer>();
   for (const { path, size, sha256 } of files) {
     const content = rest.subarray(0, size);

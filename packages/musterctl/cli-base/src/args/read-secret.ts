@@ -1,6 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { maxCredentialBytes } from '@muster/core/model/credential';
+import { collectBytes } from '@muster/core/runtime/collect-bytes';
 import { decodeLeniently } from '@muster/core/text/decode-text';
 import { describeFsError } from '@muster/project-files/disk/file-problem';
 import { InterruptedError, UsageError } from './errors.ts';
@@ -19,22 +20,16 @@ export async function readSecret(
   subject = `the value of ${name}`,
 ): Promise<Buffer> {
   if (file === '-' && process.stdin.isTTY) return Buffer.from(await askHidden(name));
-  const pieces: Buffer[] = [];
-  let size = 0;
   try {
-    for await (const piece of file === '-' ? process.stdin : createReadStream(file)) {
-      if (!Buffer.isBuffer(piece)) continue;
-      pieces.push(piece);
-      size += piece.length;
-      if (size > maxCredentialBytes) break;
-    }
+    const stream = file === '-' ? process.stdin : createReadStream(file);
+    const value = await collectBytes(stream, maxCredentialBytes);
+    if (value !== null) return value;
   } catch (cause) {
     // The message omits the path, because the user may have passed the secret by mistake.
     throw new UsageError(
       `cannot read the file with ${subject}: ${describeFsError(cause).text.replaceAll(`'${file}'`, 'it')}`,
     );
   }
-  if (size <= maxCredentialBytes) return Buffer.concat(pieces);
   throw new UsageError(`${subject} is larger than 1 MiB, and systemd allows no more`);
 }
 

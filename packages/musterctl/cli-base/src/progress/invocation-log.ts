@@ -1,4 +1,5 @@
 import type { ApiClient } from '@muster/client/client';
+import { collectBytes } from '@muster/core/runtime/collect-bytes';
 import { escapeControls } from '@muster/core/text/printable';
 import { shorten } from '../output/plain-text.ts';
 import { hintsForLog } from './log-hints.ts';
@@ -67,9 +68,8 @@ async function readEntries(
   signal: AbortSignal,
 ): Promise<Entry[]> {
   const query = { lines: fetchedLines, output: 'json', ...which };
-  const pieces: Uint8Array[] = [];
-  for await (const piece of client.journal(unit, query, signal)) pieces.push(piece);
-  return Buffer.concat(pieces).toString().split('\n').filter(Boolean).map(parseEntry);
+  const bytes = await collectBytes(client.journal(unit, query, signal));
+  return bytes.toString().split('\n').filter(Boolean).map(parseEntry);
 }
 
 /** Keeps only the first frame of a stack trace of Node.js, Java or .NET, whose error stands above it. */
