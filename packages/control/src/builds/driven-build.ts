@@ -92,23 +92,19 @@ export class DrivenBuild {
 
   async *#lines(start: number, endsAt: number, signal: AbortSignal): AsyncGenerator<BuildLine> {
     const { clock } = this.#context;
-    const wake = linkSignals([signal, this.#end.signal]);
+    using wake = linkSignals([signal, this.#end.signal]);
     let [offset, progress, sentAt] = [start, null as string | null, clock.monotonic()];
-    try {
-      while (!signal.aborted && clock.monotonic() < endsAt) {
-        const read = this.#log.read(offset);
-        offset = read.offset;
-        if (read.lines.length === 0 && this.#result !== null) return yield this.#result;
+    while (!signal.aborted && clock.monotonic() < endsAt) {
+      const read = this.#log.read(offset);
+      offset = read.offset;
+      if (read.lines.length === 0 && this.#result !== null) return yield this.#result;
 
-        if (progress !== this.#progress || clock.monotonic() - sentAt >= heartbeatMs) {
-          [progress, sentAt] = [this.#progress, clock.monotonic()];
-          yield { type: 'progress', text: progress };
-        }
-        if (read.lines.length > 0) yield { type: 'log', ...read };
-        else await clock.sleep(batchMs, wake.signal);
+      if (progress !== this.#progress || clock.monotonic() - sentAt >= heartbeatMs) {
+        [progress, sentAt] = [this.#progress, clock.monotonic()];
+        yield { type: 'progress', text: progress };
       }
-    } finally {
-      wake.unlink();
+      if (read.lines.length > 0) yield { type: 'log', ...read };
+      else await clock.sleep(batchMs, wake.signal);
     }
   }
 

@@ -10,7 +10,7 @@ export async function waitForView(
   { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
 ): Promise<void> {
   const done = new AbortController();
-  const over = linkSignals([done.signal, signal]);
+  using over = linkSignals([done.signal, signal]);
   const check = (): void => {
     if (isDone()) done.abort();
   };
@@ -18,5 +18,4 @@ export async function waitForView(
   check();
   await clock.sleep(timeoutMs, over.signal);
   unsubscribe();
-  over.unlink();
 }

@@ -1,6 +1,6 @@
-interface LinkedSignal {
+interface LinkedSignal extends Disposable {
   readonly signal: AbortSignal;
-  /** Removes the listeners from the linked signals. Call it when `signal` is no longer needed. */
+  /** Removes the listeners from the linked signals, as `using` does. Call it when done with `signal`. */
   readonly unlink: () => void;
 }
 
@@ -21,7 +21,7 @@ export function linkSignals(signals: readonly (AbortSignal | undefined)[]): Link
   };
   for (const signal of signals) signal?.addEventListener('abort', abortIfDue);
   abortIfDue();
-  return { signal: controller.signal, unlink };
+  return { signal: controller.signal, unlink, [Symbol.dispose]: unlink };
 }
 
 /** Resolves when the signal aborts. Its listener stays until then, so do not call it in a loop. */

@@ -75,12 +75,8 @@ function hasLiveData(path: string, use: WatchedDirectory['use']): boolean {
   if (statsOf(path)?.isDirectory() !== true) return false;
   if (use === 'pinned') return true;
 
-  const entries = opendirSync(path, { bufferSize: 1 });
-  try {
-    return entries.readSync() !== null;
-  } finally {
-    entries.closeSync();
-  }
+  using entries = opendirSync(path, { bufferSize: 1 });
+  return entries.readSync() !== null;
 }
 
 /** Whether a restore has not released the units, or they wait for one. See locks.sh and markers.sh. */

@@ -155,11 +155,7 @@ function replacedAmong(directories: readonly DataDirectory[], marker: string): D
 
 /** Reads only one entry, because a directory may have millions. */
 function hasEntries(path: string): boolean {
-  const directory = readIfPresent(() => opendirSync(path, { bufferSize: 1 }));
+  using directory = readIfPresent(() => opendirSync(path, { bufferSize: 1 }));
   if (directory === null) return false;
-  try {
-    return directory.readSync() !== null;
-  } finally {
-    directory.closeSync();
-  }
+  return directory.readSync() !== null;
 }

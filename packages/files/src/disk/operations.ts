@@ -34,6 +34,7 @@ export type DiskOperations = ReturnType<typeof createDiskOperations>;
  *
  * The thread gets the text of this function, which therefore may use only its arguments and the
  * globals. That way it is the same from sources, in a bundle and in the single executable.
+ * That rules out `using`, which the bundler turns into calls of its own helpers.
  */
 export function createDiskOperations(fs: typeof Fs, buffer: Uint8Array) {
   const { O_CREAT, O_EXCL, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_WRONLY } = fs.constants;

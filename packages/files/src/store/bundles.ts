@@ -245,12 +245,8 @@ export function listFolder(folder: string): Promise<string[] | null> {
 }
 
 async function writeSynced(path: string, content: Uint8Array): Promise<void> {
-  const file = await open(path, 'wx');
-  try {
-    await file.writeFile(content);
-    await file.chmod(0o444);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
+  await using file = await open(path, 'wx');
+  await file.writeFile(content);
+  await file.chmod(0o444);
+  await file.sync();
 }

@@ -36,12 +36,8 @@ export async function writeFileAtomically(
 
 /** Calls fsync on a directory, so that its new and renamed entries survive a power cut. */
 export async function syncDirectory(path: string): Promise<void> {
-  const directory = await open(path, 'r');
-  try {
-    await directory.sync();
-  } finally {
-    await directory.close();
-  }
+  await using directory = await open(path, 'r');
+  await directory.sync();
 }
 
 /** Returns null only if the file does not exist. Any other failure throws. */

@@ -13,20 +13,16 @@ export function isDiskFullError(error: unknown): boolean {
  * @returns false if the text does not fit, in which case the file is unchanged
  */
 export async function overwriteJsonInPlace(path: string, json: string): Promise<boolean> {
-  const file = await open(path, 'r+');
-  try {
-    const { size, blocks } = await file.stat();
-    const length = Buffer.byteLength(json);
-    if (length > Math.max(size, blocks * 512)) return false;
-    if (length > size) {
-      // Grow the file first. Its size is synced after its data, so a power cut could truncate JSON.
-      await file.write(' '.repeat(length - size), size);
-      await file.sync();
-    }
-    await file.writeFile(json + ' '.repeat(Math.max(0, size - length)));
+  await using file = await open(path, 'r+');
+  const { size, blocks } = await file.stat();
+  const length = Buffer.byteLength(json);
+  if (length > Math.max(size, blocks * 512)) return false;
+  if (length > size) {
+    // Grow the file first. Its size is synced after its data, so a power cut could truncate JSON.
+    await file.write(' '.repeat(length - size), size);
     await file.sync();
-    return true;
-  } finally {
-    await file.close();
   }
+  await file.writeFile(json + ' '.repeat(Math.max(0, size - length)));
+  await file.sync();
+  return true;
 }

@@ -75,7 +75,7 @@ export class CertificateController {
   async #whileRoutesExist(access: Access, signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#options;
     const idle = new AbortController();
-    const ending = linkSignals([signal, idle.signal]);
+    using ending = linkSignals([signal, idle.signal]);
     const loop = new ReconcileLoop({
       clock,
       resyncMs,
@@ -95,7 +95,6 @@ export class CertificateController {
     const unsubscribe = access.view.onChange(() => loop.kick());
     await loop.run(ending.signal);
     unsubscribe();
-    ending.unlink();
   }
 
   /** Stores an outcome or starts the most urgent order. True if it tried to write to etcd. */

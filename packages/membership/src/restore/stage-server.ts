@@ -57,53 +57,49 @@ export async function stageNewServer(
   const identity = await new EtcdIdentityFile(config.state).load().catch(() => null);
   for (let above = identity === null ? 0 : lastActedOnRevision(identity); ;) {
     step('opening the data');
-    const staged = await stageSnapshot(place, { ...source, above, now: clock.now() });
-    try {
-      const { saved, firstRevision } = staged;
-      await assertSameCluster(setup, saved, hasNewKeys);
-      const savedAt =
-        backup === null ? clock.now() : assertClockAfterBackup(saved, backup, clock.now());
-      const inUse = { ...saved, authorities: await authoritiesInUse(config.state, saved) };
-      if (!isConfirmed) await checkKeysInUse(setup, inUse.authorities, source.isForced);
-      const holder = await issueServerCertificates(files, inUse, { server, now: clock.now() });
-      const known = machinesInBackup(saved, server.id);
-      const evaluate = async (): Promise<RestoreEvaluation> => {
-        step('asking the machines');
-        const servers = [...addressesWithRole(known, 'server'), ...(membership?.servers ?? [])];
-        const others = [...addressesWithRole(known, 'worker'), server.address];
-        const { state } = config;
-        const options = { certificates: files, prefix, servers, others, state, membership };
-        const ownRevision = backup === null ? staged.formerRevision : null;
-        const attempt = {
-          ...source,
-          self: server,
-          fileHash: backup?.fileHash ?? null,
-          ownRevision,
-        };
-        return evaluateRestoreOrThrow(await surveyCluster(options), attempt, known);
+    await using staged = await stageSnapshot(place, { ...source, above, now: clock.now() });
+    const { saved, firstRevision } = staged;
+    await assertSameCluster(setup, saved, hasNewKeys);
+    const savedAt =
+      backup === null ? clock.now() : assertClockAfterBackup(saved, backup, clock.now());
+    const inUse = { ...saved, authorities: await authoritiesInUse(config.state, saved) };
+    if (!isConfirmed) await checkKeysInUse(setup, inUse.authorities, source.isForced);
+    const holder = await issueServerCertificates(files, inUse, { server, now: clock.now() });
+    const known = machinesInBackup(saved, server.id);
+    const evaluate = async (): Promise<RestoreEvaluation> => {
+      step('asking the machines');
+      const servers = [...addressesWithRole(known, 'server'), ...(membership?.servers ?? [])];
+      const others = [...addressesWithRole(known, 'worker'), server.address];
+      const { state } = config;
+      const options = { certificates: files, prefix, servers, others, state, membership };
+      const ownRevision = backup === null ? staged.formerRevision : null;
+      const attempt = {
+        ...source,
+        self: server,
+        fileHash: backup?.fileHash ?? null,
+        ownRevision,
       };
-      let last = await evaluate();
-      if (last.verdict.type === 'done') return assertNothingToRevoke(source, last.survey, staged);
-      if (!isConfirmed && backup !== null) {
-        const { summary: revocations } = await findRevocations(setup, source, staged, last.survey);
-        await printRestoreSummary(setup, { staged, backup, known, revocations, ...last });
-        if (hasNewKeys) setup.say(newKeysWarning);
-        last = (await confirmRestore(setup, server, evaluate)) ?? last;
-        isConfirmed = true;
-      }
-      above = highestSeenRevision(last.survey);
-      if (above >= firstRevision) continue;
-
-      step('making this machine the only server');
-      const record = await takeOver(setup, source, staged, { ...last, holder, savedAt });
-      if (hasNewKeys) await replaceKeys(setup, staged, { files, server, record, ...last });
-      await staged.close();
-      if (identity !== null) await new EtcdIdentityFile(files).save(identity);
-      await trustRestoredEtcd(files, { clusterId: saved.clusterId, restore: record });
-      return await markReady(setup, place, { ...source, id: staged.id, isLarge: staged.isLarge });
-    } finally {
-      await staged.close();
+      return evaluateRestoreOrThrow(await surveyCluster(options), attempt, known);
+    };
+    let last = await evaluate();
+    if (last.verdict.type === 'done') return assertNothingToRevoke(source, last.survey, staged);
+    if (!isConfirmed && backup !== null) {
+      const { summary: revocations } = await findRevocations(setup, source, staged, last.survey);
+      await printRestoreSummary(setup, { staged, backup, known, revocations, ...last });
+      if (hasNewKeys) setup.say(newKeysWarning);
+      last = (await confirmRestore(setup, server, evaluate)) ?? last;
+      isConfirmed = true;
     }
+    above = highestSeenRevision(last.survey);
+    if (above >= firstRevision) continue;
+
+    step('making this machine the only server');
+    const record = await takeOver(setup, source, staged, { ...last, holder, savedAt });
+    if (hasNewKeys) await replaceKeys(setup, staged, { files, server, record, ...last });
+    await staged.close();
+    if (identity !== null) await new EtcdIdentityFile(files).save(identity);
+    await trustRestoredEtcd(files, { clusterId: saved.clusterId, restore: record });
+    return await markReady(setup, place, { ...source, id: staged.id, isLarge: staged.isLarge });
   }
 }
 

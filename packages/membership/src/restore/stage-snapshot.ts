@@ -32,7 +32,7 @@ export interface StageSnapshotOptions {
 }
 
 /** Restored data, which is open in a private etcd. */
-export interface RestoredEtcdData {
+export interface RestoredEtcdData extends AsyncDisposable {
   /** The random id of this restore. As etcd's cluster token, it also changes etcd's cluster id. */
   readonly id: string;
   readonly firstRevision: Revision;
@@ -108,7 +108,7 @@ export async function stageSnapshot(
       );
     }
     const revisions = { firstRevision: revision + 1, formerRevision: former };
-    return { id, ...revisions, saved, isLarge, admin, data, close };
+    return { id, ...revisions, saved, isLarge, admin, data, close, [Symbol.asyncDispose]: close };
   } catch (error) {
     await close();
     throw error;

@@ -38,45 +38,41 @@ export async function stageTrial(
   await assertSpareMachine(setup);
   setup.step('opening the data');
   const now = setup.clock.now();
-  const staged = await stageSnapshot(place, { ...source, above: 0, now });
-  try {
-    const { id, firstRevision, saved, data, isLarge } = staged;
-    const savedAt = assertClockAfterBackup(saved, backup, now);
-    const records = await data.snapshot(saved.clusterId);
-    const units = unitsOfTrial(records, trialProjects);
-    setup.say(backupHeadline(saved, backup, now));
-    setup.say(
-      trialProjects.length === 0
-        ? `The test restore starts no project. --project can name: ${projectList(records)}.`
-        : `The test restore starts ${formatList(trialProjects)}, with production's secrets but without timers.`,
-    );
-    await setup.ask(`Make ${server.hostname} (${server.address}) the server of a test restore?`);
+  await using staged = await stageSnapshot(place, { ...source, above: 0, now });
+  const { id, firstRevision, saved, data, isLarge } = staged;
+  const savedAt = assertClockAfterBackup(saved, backup, now);
+  const records = await data.snapshot(saved.clusterId);
+  const units = unitsOfTrial(records, trialProjects);
+  setup.say(backupHeadline(saved, backup, now));
+  setup.say(
+    trialProjects.length === 0
+      ? `The test restore starts no project. --project can name: ${projectList(records)}.`
+      : `The test restore starts ${formatList(trialProjects)}, with production's secrets but without timers.`,
+  );
+  await setup.ask(`Make ${server.hostname} (${server.address}) the server of a test restore?`);
 
-    setup.step('making this machine the only server');
-    const files = stagedStateDirectory(place);
-    const authorities = await createAuthorities(`${saved.authorities.cluster}-trial`, now);
-    const holder = await issueServerCertificates(files, { ...saved, authorities }, { server, now });
-    await data.reduceToTrial(records, units, authorities);
-    const restore = {
-      id,
-      fileHash: backup.fileHash,
-      firstRevision,
-      savedAt,
-      at: now,
-      server: server.id,
-      machines: [],
-      isForced: false,
-      isTrial: true,
-      hold: 'held',
-    } as const;
-    await makeOnlyServer(staged, { restore, server, holder, lockedOut: [], revoked: [] });
-    await staged.admin.users.resetTo(etcdUserOf(holder));
-    await staged.close();
-    await trustRestoredEtcd(files, { clusterId: saved.clusterId, restore });
-    await markReady(setup, place, { ...source, id, isLarge });
-  } finally {
-    await staged.close();
-  }
+  setup.step('making this machine the only server');
+  const files = stagedStateDirectory(place);
+  const authorities = await createAuthorities(`${saved.authorities.cluster}-trial`, now);
+  const holder = await issueServerCertificates(files, { ...saved, authorities }, { server, now });
+  await data.reduceToTrial(records, units, authorities);
+  const restore = {
+    id,
+    fileHash: backup.fileHash,
+    firstRevision,
+    savedAt,
+    at: now,
+    server: server.id,
+    machines: [],
+    isForced: false,
+    isTrial: true,
+    hold: 'held',
+  } as const;
+  await makeOnlyServer(staged, { restore, server, holder, lockedOut: [], revoked: [] });
+  await staged.admin.users.resetTo(etcdUserOf(holder));
+  await staged.close();
+  await trustRestoredEtcd(files, { clusterId: saved.clusterId, restore });
+  await markReady(setup, place, { ...source, id, isLarge });
 }
 
 /**

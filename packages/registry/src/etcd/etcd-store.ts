@@ -81,6 +81,10 @@ export class EtcdStore extends FailoverStore<SingleMemberStore> {
     return new EtcdStore({ ...this.#options, endpoints: [endpoint] });
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
   /** Makes an etcd call that `Store` lacks. @param doing - as for `translateEtcdError` */
   request<T>(doing: string, call: (client: Etcd3) => Promise<T>): Promise<T> {
     return this.call((member) => member.request(doing, call));

@@ -55,13 +55,11 @@ export class EtcdHistoryReader implements RecordHistory {
   }
 
   async *#read(stream: ChangeStream, requested: AbortSignal): AsyncGenerator<ChangeBatch> {
-    const stop = linkSignals([requested, this.#options.closing]);
+    using stop = linkSignals([requested, this.#options.closing]);
     try {
       yield* stream.read(stop.signal);
     } catch (error) {
       throw await this.#translateError(error);
-    } finally {
-      stop.unlink();
     }
   }
 

@@ -43,12 +43,8 @@ export async function markRaftLogCommitted(data: string): Promise<number> {
   if (lastIndex > commit) {
     const next = protobuf.Writer.create().uint32(8).uint64(term).uint32(24).uint64(lastIndex);
     const frame = stateFrame(next.finish(), crc);
-    const file = await open(path, 'r+');
-    try {
-      await file.write(frame, 0, frame.length, end);
-    } finally {
-      await file.close();
-    }
+    await using file = await open(path, 'r+');
+    await file.write(frame, 0, frame.length, end);
   }
   // etcd replays only the entries after its last snapshot.
   const snapshots = await namesIn(join(data, 'member/snap'), '.snap');

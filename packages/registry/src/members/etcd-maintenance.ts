@@ -67,14 +67,10 @@ export class EtcdMaintenance {
   /** Shrinks the database file of a voting member, which is unresponsive meanwhile. */
   async defragment(endpoint: string): Promise<void> {
     // This needs its own connection, as the shared one is replaced when other calls time out.
-    const store = this.#store.at(endpoint);
+    await using store = this.#store.at(endpoint);
     const call = ({ maintenance }: Etcd3): Promise<unknown> =>
       maintenance.defragment({ deadline: Date.now() + defragmentTimeoutMs });
-    try {
-      await store.requestAt(endpoint, 'defragment', call, defragmentTimeoutMs);
-    } finally {
-      await store.close();
-    }
+    await store.requestAt(endpoint, 'defragment', call, defragmentTimeoutMs);
   }
 
   /** If this member is etcd's leader, transfers that role to `nextLeader` without an election. */

@@ -93,11 +93,7 @@ export class EtcdMembershipClient {
     if (member.clientUrl === null) {
       throw new StoreUnavailableError(`etcd at ${member.peerUrl} has not started yet`);
     }
-    const store = this.#store.at(member.clientUrl);
-    try {
-      return await store.request(doing, call);
-    } finally {
-      await store.close();
-    }
+    await using store = this.#store.at(member.clientUrl);
+    return await store.request(doing, call);
   }
 }

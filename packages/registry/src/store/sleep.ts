@@ -7,7 +7,6 @@ export async function sleepUntilAborted(
   ms: number,
   signals: readonly AbortSignal[],
 ): Promise<void> {
-  const { signal, unlink } = linkSignals(signals);
-  if (!signal.aborted) await clock.sleep(ms, signal);
-  unlink();
+  using linked = linkSignals(signals);
+  if (!linked.signal.aborted) await clock.sleep(ms, linked.signal);
 }

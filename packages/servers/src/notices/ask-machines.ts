@@ -70,18 +70,16 @@ export async function fetchEtcdReport(
   options: MachineCallOptions,
 ): Promise<VerifiedEtcdReport | null> {
   let callee: Callee | undefined;
-  const { signal, unlink } = callSignal(options);
+  using call = callSignal(options);
   try {
     const client = clientFor(address, options, (found) => (callee = found));
-    const text = await client.localStore(signal);
+    const text = await client.localStore(call.signal);
     if (callee === undefined) return null;
     const known = callee;
     const parsed = parseRecord(text, (f) => readReport(f, known, options.tls.ca));
     return parsed.type === 'parsed' ? parsed.record : null;
   } catch {
     return null;
-  } finally {
-    unlink();
   }
 }
 
@@ -91,15 +89,13 @@ export async function sendRestoreNotice(
   notice: SignedRestoreNotice,
   options: MachineCallOptions,
 ): Promise<RestoreNoticeOutcome | null> {
-  const { signal, unlink } = callSignal(options);
+  using call = callSignal(options);
   try {
-    const text = await clientFor(address, options).sendNotice(notice, signal);
+    const text = await clientFor(address, options).sendNotice(notice, call.signal);
     const parsed = parseRecord(text, (f) => f.oneOf('outcome', restoreNoticeOutcomes));
     return parsed.type === 'parsed' ? parsed.record : null;
   } catch {
     return null;
-  } finally {
-    unlink();
   }
 }
 

@@ -37,10 +37,9 @@ export class MachineAcceptance {
     signal: AbortSignal,
   ): Promise<void> {
     while (!signal.aborted) {
-      const until = linkSignals([signal, this.#changed.signal]);
+      using until = linkSignals([signal, this.#changed.signal]);
       if (this.#refusal === null) await work(until.signal);
       else await untilAborted(until.signal);
-      until.unlink();
     }
   }
 

@@ -134,12 +134,8 @@ export class LocalTimers implements SystemdTimers {
     if (this.#flushing.has(name)) return;
     this.#flushing.add(name);
     try {
-      const file = await open(this.#path(name));
-      try {
-        await file.sync();
-      } finally {
-        await file.close();
-      }
+      await using file = await open(this.#path(name));
+      await file.sync();
     } catch (err) {
       this.#options.log.debug({ unit: name, err }, 'stamp file not flushed');
     }

@@ -83,6 +83,12 @@ test.each(['dist/musterctl.cjs', 'dist/musterd.cjs', 'scripts/build/package-prep
   },
 );
 
+// Node.js parses the whole file before it runs that check. The chunks of musterctl are comments.
+test('musterd has no `using`, which Node.js 22 cannot parse', async () => {
+  const search = sh(String.raw`grep -cE '[;{}](await )?using [A-Za-z0-9_$]+=' dist/musterd.cjs`);
+  await expect(search).rejects.toMatchObject({ code: 1 });
+});
+
 test.each([
   ['msi', "unknown argument 'msi'"],
   ['apt', 'name a key of gpg with --key'],

@@ -28,17 +28,13 @@ export function diskFileReader(directories: readonly string[]): FileSystemReader
 
 function list(directory: string): DirectoryEntry[] {
   const entries: DirectoryEntry[] = [];
-  const open = opendirSync(directory, { bufferSize: 1024 });
-  try {
-    while (entries.length <= maxDirectoryEntries) {
-      const entry = open.readSync();
-      if (entry === null) break;
-      entries.push({ name: entry.name, type: entry.isSymbolicLink() ? 'link' : typeOf(entry) });
-    }
-    return entries;
-  } finally {
-    open.closeSync();
+  using open = opendirSync(directory, { bufferSize: 1024 });
+  while (entries.length <= maxDirectoryEntries) {
+    const entry = open.readSync();
+    if (entry === null) break;
+    entries.push({ name: entry.name, type: entry.isSymbolicLink() ? 'link' : typeOf(entry) });
   }
+  return entries;
 }
 
 function typeOf(entry: Dirent | Stats): 'file' | 'directory' | 'other' {
