@@ -1,4 +1,4 @@
-import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
+import { mkdtempDisposable, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { hostPathsInUnitFile } from '@muster/core/files/host-paths';
@@ -81,28 +81,25 @@ async function analyzeOnce(
   { path, limitMs, directory = tmpdir(), program = 'systemd-analyze' }: AnalyzeOptions,
 ): Promise<ReadonlyMap<string, readonly SystemdFinding[]>> {
   // Unit files may contain secrets. `mkdtemp` creates a directory that only its owner can read.
-  const own = await mkdtemp(join(directory, prefix));
-  try {
-    const paths = [...files.keys()].map((unit) => join(own, unit));
-    await Promise.all(
-      [...files].map(([unit, text]) => writeFile(join(own, unit), asService(withFullPaths(text)))),
-    );
-    const command = [program, 'verify', '--man=no', ...paths];
-    const { status, stderr, errorCode, errorText } = await runProgram(command, {
-      env: { ...analyzeEnvironment, PATH: path, SYSTEMD_UNIT_PATH: own },
-      cwd: own,
-      timeoutMs: limitMs,
-    });
-    if (errorCode === 'ENOENT') return new Map();
-    if (status === null) throw new Error(errorText);
-    const found = [...readSystemdFindings(stderr, files.keys())].map(
-      ([unit, findings]) =>
-        [unit, withoutNeedlessRefusal(unit, files.get(unit), findings)] as const,
-    );
-    return new Map(found.filter(([, findings]) => findings.length > 0));
-  } finally {
-    await rm(own, { recursive: true, force: true });
-  }
+  await using own = await mkdtempDisposable(join(directory, prefix));
+  const paths = [...files.keys()].map((unit) => join(own.path, unit));
+  await Promise.all(
+    [...files].map(([unit, text]) =>
+      writeFile(join(own.path, unit), asService(withFullPaths(text))),
+    ),
+  );
+  const command = [program, 'verify', '--man=no', ...paths];
+  const { status, stderr, errorCode, errorText } = await runProgram(command, {
+    env: { ...analyzeEnvironment, PATH: path, SYSTEMD_UNIT_PATH: own.path },
+    cwd: own.path,
+    timeoutMs: limitMs,
+  });
+  if (errorCode === 'ENOENT') return new Map();
+  if (status === null) throw new Error(errorText);
+  const found = [...readSystemdFindings(stderr, files.keys())].map(
+    ([unit, findings]) => [unit, withoutNeedlessRefusal(unit, files.get(unit), findings)] as const,
+  );
+  return new Map(found.filter(([, findings]) => findings.length > 0));
 }
 
 /**

@@ -1,4 +1,4 @@
-import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
+import { mkdir, mkdtempDisposable, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { neededImages } from '@muster/core/quadlet/images';
 import type { NeededImage } from '@muster/core/quadlet/images';
@@ -91,14 +91,10 @@ async function readImageCheck(
 /** No command of podman prints an image's whole configuration, but an export contains it. */
 async function exportCheck(id: string, podman: RunPodman): Promise<ImageCheck> {
   // An image may be too large for /tmp, which is often in memory.
-  const directory = await mkdtemp('/var/tmp/muster-image-');
-  try {
-    await podman('save', '--quiet', '--format=oci-dir', '--uncompressed', '-o', directory, id);
-    // The OCI specification defines an image's ID as the digest of its configuration.
-    const text = await readFile(join(directory, 'blobs/sha256', id), 'utf8');
-    const { config }: { config?: { Healthcheck?: ImageCheck } } = JSON.parse(text);
-    return config?.Healthcheck ?? {};
-  } finally {
-    await rm(directory, { recursive: true, force: true });
-  }
+  await using directory = await mkdtempDisposable('/var/tmp/muster-image-');
+  await podman('save', '--quiet', '--format=oci-dir', '--uncompressed', '-o', directory.path, id);
+  // The OCI specification defines an image's ID as the digest of its configuration.
+  const text = await readFile(join(directory.path, 'blobs/sha256', id), 'utf8');
+  const { config }: { config?: { Healthcheck?: ImageCheck } } = JSON.parse(text);
+  return config?.Healthcheck ?? {};
 }

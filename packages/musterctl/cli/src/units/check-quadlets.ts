@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import {
@@ -34,16 +34,12 @@ export function checkQuadlets(texts: Iterable<readonly [string, string]>): Map<s
 }
 
 function refusalOf(generator: string, files: ReadonlyMap<string, string>): string | null {
-  const directory = mkdtempSync(join(tmpdir(), 'muster-quadlet-'));
-  try {
-    for (const [name, text] of files) writeFileSync(join(directory, name), text);
-    const { status, stderr } = spawnSync(generator, ['-no-kmsg-log', join(directory, 'out')], {
-      env: { QUADLET_UNIT_DIRS: directory },
-      encoding: 'utf8',
-      timeout: 10_000,
-    });
-    return status === 1 ? quadletGeneratorError(stderr, directory) : null;
-  } finally {
-    rmSync(directory, { recursive: true, force: true });
-  }
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'muster-quadlet-'));
+  for (const [name, text] of files) writeFileSync(join(directory.path, name), text);
+  const { status, stderr } = spawnSync(generator, ['-no-kmsg-log', join(directory.path, 'out')], {
+    env: { QUADLET_UNIT_DIRS: directory.path },
+    encoding: 'utf8',
+    timeout: 10_000,
+  });
+  return status === 1 ? quadletGeneratorError(stderr, directory.path) : null;
 }
