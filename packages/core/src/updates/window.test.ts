@@ -3,6 +3,7 @@ import { parseUpdateWindow, currentOrNextWindow, rebootWindowState } from './win
 test.each([
   ['Sat 02:00/4h Europe/Berlin', '2026-12-24T12:00', '2026-12-26T01:00', '2026-12-26T05:00'],
   ['Sat 02:00/4h Europe/Berlin', '2026-12-26T05:00', '2027-01-02T01:00', '2027-01-02T05:00'],
+  ['Sat 02:00/4h JST', '2026-12-24T12:00', '2026-12-25T17:00', '2026-12-25T21:00'],
   ['23:00/2h', '2026-12-24T00:30', '2026-12-23T23:00', '2026-12-24T01:00'],
   [
     'fri..monday 9:15/1h30m Asia/Kathmandu',

@@ -78,7 +78,10 @@ function parseDays(list: string): Set<number> | null {
   return days;
 }
 
-/** Returns a function for the time zone's UTC offset, or null if the zone is unknown. */
+/**
+ * Returns a function for the time zone's UTC offset, or null if the zone is unknown. Temporal would
+ * refuse names such as `JST` and `PST`, which a stored window may have.
+ */
 function offsetsOf(timeZone: string): UpdateWindow['offsetAt'] | null {
   if (timeZone === 'UTC') return () => 0;
   return tryOrNull(() => {

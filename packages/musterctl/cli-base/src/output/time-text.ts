@@ -20,6 +20,7 @@ export function formatLocalDate(ms: number): string {
 
 /** Formats ms since the epoch as `2026-12-18T14:05:09.123+01:00`, in the local time zone. */
 export function formatLocalIso(ms: number): string {
+  // Unlike Date, Temporal takes a POSIX value of TZ, such as `JST-9`, for UTC.
   const aheadMs = -new Date(ms).getTimezoneOffset() * 60_000;
   const offset = new Date(Math.abs(aheadMs)).toISOString().slice(11, 16);
   return `${new Date(ms + aheadMs).toISOString().slice(0, -1)}${aheadMs < 0 ? '-' : '+'}${offset}`;
