@@ -243,3 +243,17 @@ test('bad arguments get one sentence and their exit status', async () => {
 test('the page is at most 45 KB', async () => {
   expect(await pageBytes(site.web.link)).toBeLessThanOrEqual(45_000);
 });
+
+test('the page uses no built-in that browsers of spring 2024 lack', async () => {
+  const script = await (await fetch(new URL('/page.js', site.web.link))).text();
+  const newer = [
+    /getOrInsert|\bTemporal\b|RegExp\.escape|Error\.isError|Promise\.try|\bIterator\./,
+    // The bundler turns `using` into helpers that name SuppressedError.
+    /Symbol\.(?:asyncD|d)ispose|DisposableStack|SuppressedError/,
+    /\.(?:union|intersection|difference|symmetricDifference|is(?:Subset|Superset)Of|isDisjointFrom)\(/,
+    // Arrays have most methods of iterators too, so these are recognised by what precedes them.
+    /(?:\.(?:keys|values|entries)\(\)|\.matchAll\([^()]*\))\.(?!next\b)\w+\(|\.toArray\(\)/,
+  ];
+  expect(script).toContain('Map.groupBy');
+  expect(newer.flatMap((pattern) => pattern.exec(script)?.[0] ?? [])).toEqual([]);
+});
