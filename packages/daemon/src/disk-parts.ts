@@ -90,7 +90,7 @@ async function measure(
   const sizes = await (part.kind === 'images'
     ? diskUsageOf([`${path}/overlay`, path], [`${path}/volumes`])
     : diskUsageOf([path]));
-  const bytes = [...sizes.values()].reduce((sum, size) => sum + size, 0);
+  const bytes = sizes.values().reduce((sum, size) => sum + size, 0);
   return sizes.has(path) ? [{ ...part, path, bytes }] : [];
 }
 

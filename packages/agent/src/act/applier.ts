@@ -156,7 +156,7 @@ export class Applier {
   /** Returns whether any task waits for its next attempt. */
   hasDelays(): boolean {
     const now = this.#options.clock.monotonic();
-    return [...this.#delays.values()].some(({ until }) => until > now);
+    return this.#delays.values().some(({ until }) => until > now);
   }
 
   /**

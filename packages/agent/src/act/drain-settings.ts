@@ -39,7 +39,7 @@ export class DrainSettingsCache {
 
   /** Reads the files of these units that are not known yet. Never rejects. */
   async read(inputs: readonly UnitInput[], reader: UnitFileReader): Promise<void> {
-    const missing = [...new Set(inputs.flatMap(hashesOf))].filter((hash) => !this.#texts.has(hash));
+    const missing = [...new Set(inputs.flatMap(hashesOf)).difference(this.#texts)];
     if (missing.length === 0) return;
     try {
       const texts = await reader.unitFiles(missing);

@@ -20,7 +20,7 @@ export class UnitFileComparer {
   async read(inputs: readonly UnitInput[], source: UnitFileReader): Promise<void> {
     const wanted = new Set(inputs.flatMap(versionsOf));
     for (const hash of this.#known.keys()) if (!wanted.has(hash)) this.#known.delete(hash);
-    const missing = [...wanted].filter((hash) => !this.#known.has(hash));
+    const missing = [...wanted.difference(this.#known)];
     if (missing.length === 0) return;
     try {
       const texts = await source.unitFiles(missing);

@@ -188,7 +188,7 @@ export class PrerequisiteFetcher {
   async #readTexts(tasks: readonly UnitTask[], reader: UnitFileReader): Promise<Error | null> {
     const wanted = new Set(tasks.flatMap((task) => hashToPrepare(task) ?? []));
     for (const hash of this.#texts.keys()) if (!wanted.has(hash)) this.#texts.delete(hash);
-    const missing = [...wanted].filter((hash) => !this.#texts.has(hash));
+    const missing = [...wanted.difference(this.#texts)];
     if (missing.length === 0) return null;
     try {
       for (const [hash, text] of await reader.unitFiles(missing)) this.#texts.set(hash, text);

@@ -193,7 +193,7 @@ const known = Object.keys(eventsQuery.properties);
  * @throws {InvalidInputError} naming the parameter
  */
 function readEventsRequest(query: URLSearchParams, lastEventId: string | undefined): EventsRequest {
-  const unknown = [...query.keys()].find((name) => !known.includes(name));
+  const unknown = query.keys().find((name) => !known.includes(name));
   if (unknown !== undefined) {
     throw new InvalidInputError(
       `unknown parameter ${quoted(unknown)}; known are ${known.join(', ')}`,

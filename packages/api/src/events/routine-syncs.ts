@@ -15,5 +15,5 @@ export function isRoutineSyncEvent(
   const service = event.unit?.replace(/\.timer$/, '.service');
   // A run changes only the sub-state of its timer.
   if (service !== event.unit && was !== is) return false;
-  return [...projects.values()].some(({ source }) => source?.unit === service);
+  return projects.values().some(({ source }) => source?.unit === service);
 }

@@ -38,7 +38,7 @@ export class JournalLineMerger {
   }
 
   isFinished(): boolean {
-    return [...this.#queues.values()].every(({ isOpen, items }) => !isOpen && items.length === 0);
+    return this.#queues.values().every(({ isOpen, items }) => !isOpen && items.length === 0);
   }
 
   /** Removes and returns the lines that are ready to be sent, in order of time. */

@@ -53,9 +53,7 @@ export const problemOperations = defineOperations({
       summary: 'Lists the problems of the cluster, with their reasons and fixes.',
       handle: async (exchange, context) => {
         const snapshot = await snapshotForRequest(exchange, context);
-        const reboots = [...snapshot.maintenance.keys()].some((id) =>
-          rebootsAsPlanned(snapshot, id),
-        );
+        const reboots = snapshot.maintenance.keys().some((id) => rebootsAsPlanned(snapshot, id));
         const survey = await context.servers?.recent(
           surveyLimitMs[reboots ? 'duringReboot' : 'usual'],
         );
@@ -76,7 +74,7 @@ export const problemOperations = defineOperations({
 /** Whether the problems stay the same while the snapshot does. */
 function isTimeless(snapshot: ClusterSnapshot): boolean {
   const { bundles, routes, proxies, states, maintenance, projects } = snapshot;
-  if (![...projects.values()].every(isRolledOut)) return false;
+  if (!projects.values().every(isRolledOut)) return false;
   if (bundles.size + routes.size + proxies.size + maintenance.size > 0) return false;
   for (const copies of states.values()) {
     for (const state of copies.values()) if (conditionOf(state, null) === 'starting') return false;

@@ -126,7 +126,7 @@ function groupOf({ params }: HttpExchange): string {
 
 /** Whether a machine with a member of etcd has to reboot. Otherwise the members need not be asked. */
 function concernsEtcd({ machines, maintenance }: ClusterSnapshot): boolean {
-  return [...machines.values()].some(({ id, system }) => {
+  return machines.values().some(({ id, system }) => {
     const hasToReboot =
       system?.rebootNeed === 'yes' ||
       (system?.packages?.plan.length ?? 0) > 0 ||

@@ -61,7 +61,7 @@ export class DrivenBuild {
 
   get isFollowed(): boolean {
     const now = this.#context.clock.monotonic();
-    return [...this.#followers.values()].some(({ until }) => until > now);
+    return this.#followers.values().some(({ until }) => until > now);
   }
 
   hasHadFollower(follower: string): boolean {

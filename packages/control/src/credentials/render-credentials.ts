@@ -25,7 +25,7 @@ type Progress = Pick<CredentialRestartsBody['copies'][number], 'state' | 'reason
 
 export function renderCredentials(snapshot: ClusterSnapshot): CredentialListBody {
   const users = unitsByCredential(snapshot);
-  const proxy = [...snapshot.credentials.keys()].some(isProxyCredential)
+  const proxy = snapshot.credentials.keys().some(isProxyCredential)
     ? findProxyUnit(snapshot)
     : null;
   const credentials = [...snapshot.credentials.values()]

@@ -140,7 +140,7 @@ export async function assertNoConfinementViolations(
   if (writes.length === 0) return;
   const owners = await registry.projects.limits();
   const mayShareName = writes.some(({ name, set }) =>
-    [...owners.keys()].some((project) => set && usesProjectName(project, { name, text: set.file })),
+    owners.keys().some((project) => set && usesProjectName(project, { name, text: set.file })),
   );
   const snapshot = mayShareName ? (await registry.cluster()).snapshot() : null;
   const problems = writes.flatMap(({ name, set }) => {

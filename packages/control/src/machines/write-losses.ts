@@ -112,7 +112,7 @@ function isKnown(snapshot: ClusterSnapshot, machine: string): boolean {
   if ([settings, losses, maintenance].some((records) => records.has(machine))) return true;
   if (snapshot.bundleReplicas?.machines.includes(machine) === true) return true;
   if (stickyPinsOnMachine(snapshot, machine).length > 0) return true;
-  return [...snapshot.assignments.values()].some((byMachine) => byMachine.has(machine));
+  return snapshot.assignments.values().some((byMachine) => byMachine.has(machine));
 }
 
 /** Whether alerts still report the machine as missing, which they do even without its records. */

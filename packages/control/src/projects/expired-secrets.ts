@@ -15,7 +15,7 @@ export function expiredComposeSecrets(
   { snapshot, project, wanted }: Basis,
   expired: readonly number[],
 ): Credential[] {
-  if (![...snapshot.credentials.keys()].some(isComposeSecret)) return [];
+  if (!snapshot.credentials.keys().some(isComposeSecret)) return [];
   const revisions = [...(snapshot.projectRevisions.get(project.name)?.values() ?? [])];
   const unused = new Set(revisions.flatMap((each) => secretsOf(snapshot, each)));
   const kept = revisions.filter(({ number }) => !expired.includes(number));

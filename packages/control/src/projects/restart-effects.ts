@@ -29,7 +29,7 @@ export function withRestartedDependents(
       const reached = new Set([change.unit]);
       for (const name of reached)
         for (const { unit } of bound.get(`${machine} ${name}`) ?? []) reached.add(unit);
-      return [...reached].filter((unit) => !listed.has(unit));
+      return [...reached.difference(listed)];
     });
     if (all.length === 0) return change;
     const warning = `systemd also restarts ${shortList([...new Set(all)].sort(), 20)}, because of Requires= or a similar option`;

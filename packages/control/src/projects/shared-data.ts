@@ -90,7 +90,7 @@ function areTied(a: Member, b: Member, members: ReadonlyMap<string, Member>): bo
     );
   };
   const ofA = anchorsOf(a);
-  return [...anchorsOf(b)].some((anchor) => ofA.has(anchor));
+  return !anchorsOf(b).isDisjointFrom(ofA);
 }
 
 function userOf({ name, text }: Member): { readonly name: string; readonly isDynamic: boolean } {

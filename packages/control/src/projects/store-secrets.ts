@@ -77,7 +77,7 @@ function isPortTaken(
   { port }: PlannedSecret,
 ): boolean {
   const own = new Set(wanted.secrets?.map(({ name }) => name));
-  return [...credentials.values()].some((each) => each.port === port && !own.has(each.name));
+  return credentials.values().some((each) => each.port === port && !own.has(each.name));
 }
 
 /** The clients would lose a unit that gets another port than their secret has. */

@@ -304,7 +304,7 @@ function machinesToStart(
   { failed, ended }: UnitPlacements,
   file: StoredUnit['file'],
 ): ReadonlySet<string> {
-  return ended.size === 0 || isDoneWhenDown(file) ? failed : new Set([...failed, ...ended]);
+  return ended.size === 0 || isDoneWhenDown(file) ? failed : failed.union(ended);
 }
 
 /**

@@ -31,9 +31,7 @@ export function renderOsUpdates(
       : {};
     rows.set(machine, { ...taskRow(machine, task, rows.get(machine)), moved, of });
   }
-  const isAtRest = [...rows.values()].every(
-    ({ state }) => state === 'updated' || state === 'unknown',
-  );
+  const isAtRest = rows.values().every(({ state }) => state === 'updated' || state === 'unknown');
   for (const [id, { why }] of isAtRest ? [] : explainer.reboots(snapshot, now)) {
     const row = rows.get(id);
     if (row !== undefined)

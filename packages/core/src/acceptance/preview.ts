@@ -98,7 +98,7 @@ export function previewRestoreAcceptance(snapshot: ClusterSnapshot): RestoreAcce
   const launches = new Set(underWay.flatMap((project) => dueLaunches(snapshot, project)));
   const known = new Set(restore?.machines.map(({ id }) => id));
   for (const byMachine of assignments.values()) for (const id of byMachine.keys()) known.add(id);
-  const missing = [...known].filter((id) => !machines.has(id)).sort();
+  const missing = [...known.difference(machines)].sort();
   const noted = newerPinNotes(snapshot).keys();
   for (const unit of [
     ...new Set([...units.keys(), ...states.keys(), ...launches, ...noted]),

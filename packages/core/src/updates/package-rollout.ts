@@ -50,7 +50,7 @@ export function isInstallingPackages(snapshot: ClusterSnapshot, id: string): boo
   const machine = snapshot.machines.get(id);
   if (machine === undefined) return false;
   if (machine.system?.packages?.state === 'installing') return true;
-  return [...snapshot.packageUpdates.values()].some((updates) => {
+  return snapshot.packageUpdates.values().some((updates) => {
     const isDraining = snapshot.maintenance.get(id)?.task?.state === 'draining';
     // A musterd that has just upgraded itself has not reported yet.
     const { state, undo } = packageReportOf(snapshot, updates, id) ?? {};

@@ -45,7 +45,7 @@ export async function isProvenCopy(
   const present = parseEntries(stdout);
   // A copy sets the old time of a file or directory last. So a later time means that the copy was
   // interrupted there, or that the unit has written it, perhaps in place of what was missing.
-  if ([...present.values()].some(({ modifiedAt }) => modifiedAt >= bornAt)) return false;
+  if (present.values().some(({ modifiedAt }) => modifiedAt >= bornAt)) return false;
   return files.every(([name, before]) => isSameOrNewer(present.get(name), before));
 }
 

@@ -59,7 +59,7 @@ export class MemoryBundleStore implements BundleStore {
   }
 
   roomBytes(): number {
-    return [...this.#objects.values()].reduce((room, { size }) => room - size, this.capacity);
+    return this.#objects.values().reduce((room, { size }) => room - size, this.capacity);
   }
 
   /** Adds a bundle at once. */

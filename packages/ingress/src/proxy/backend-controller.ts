@@ -106,7 +106,7 @@ export class BackendController {
     const records = this.#state.records();
     this.#adopt(this.#plan(records));
     const used = serversIn(this.#tables);
-    const hasNew = [...used.keys()].some((key) => !this.#listed.has(key));
+    const hasNew = used.keys().some((key) => !this.#listed.has(key));
     for (const [key, server] of used) this.#listed.set(key, server);
     if (hasNew) await this.list(signal);
     const save = (): Promise<void> => {

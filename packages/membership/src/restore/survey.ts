@@ -30,7 +30,7 @@ const requestTimeoutMs = 3000;
 export async function surveyCluster(options: SurveyOptions): Promise<PreRestoreSurvey> {
   const first = await surveyOnce(options);
   const hasMajority = first.majorities.length > 0 || first.ownStore !== null;
-  const isClaimed = [...first.reports.values()].some(({ isStoreWorking }) => isStoreWorking);
+  const isClaimed = first.reports.values().some(({ isStoreWorking }) => isStoreWorking);
   if (hasMajority || !isClaimed) return first;
   // The servers may have just gone down. Wait until the machines have noticed, and ask again.
   await sleep(etcdLivenessWindowMs);
@@ -65,7 +65,7 @@ async function surveyOnce(options: SurveyOptions): Promise<PreRestoreSurvey> {
   const round = (servers: readonly string[], others: readonly string[]): Promise<unknown> =>
     Promise.all([
       ask([...new Set([...servers, ...others])].filter((address) => !asked.has(address))),
-      ...[...new Set(servers)].filter((address) => !probed.has(address)).map(probe),
+      ...[...new Set(servers).difference(probed)].map(probe),
     ]);
   await round(options.servers, options.others);
   const answers = [...reports.values()];

@@ -56,7 +56,7 @@ export function planEncryption(facts: EncryptionFacts): Settings | null {
   if (!isDeepStrictEqual(peers, encryption.peers)) return { ...encryption, peers };
   if (!haveAllFollowed || stage === 'require') return null;
   if (stage === 'accept') return judgeProbes(facts);
-  const hasFailed = [...facts.machines.values()].some(({ tunnel }) => tunnel?.problem);
+  const hasFailed = facts.machines.values().some(({ tunnel }) => tunnel?.problem);
   return hasFailed && !isOverdue ? null : { ...encryption, stage: 'require' };
 }
 

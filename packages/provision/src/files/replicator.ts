@@ -93,7 +93,7 @@ export class BundleReplicator {
   async #readStore(): Promise<void> {
     const { store, observer } = this.#parts;
     const whole = new Set(await store.list());
-    if ([...this.#whole].some((digest) => !whole.has(digest))) this.#installed = null;
+    if (!this.#whole.isSubsetOf(whole)) this.#installed = null;
     this.#whole = whole;
     const damaged = await store.damaged();
     for (const digest of damaged) if (!this.#damaged.has(digest)) observer?.failed('damaged');

@@ -95,7 +95,7 @@ class TransactionSize {
 
   takes(change: ConditionalWrite, { maxOps, maxBytes }: TxnLimits): boolean {
     if (this.#expected.size === 0 && this.#written.size === 0) return true;
-    if ([...change.expect.keys()].some((key) => this.#written.has(key))) return false;
+    if (change.expect.keys().some((key) => this.#written.has(key))) return false;
     const fresh = change.ops.filter((op) => !this.#shares(op));
     if (fresh.some((op) => this.#written.has(op.key))) return false;
     const asked = comparedKeys(change).filter((key) => !this.#expected.has(key));

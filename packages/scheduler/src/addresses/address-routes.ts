@@ -82,7 +82,7 @@ export function unpublishedRolloutRoutes(snapshot: ClusterSnapshot): ReadonlySet
       for (const route of routesInAddresses(snapshot, name)) listed.add(routeKey(route));
     }
   }
-  return new Set([...named].filter((key) => !listed.has(key)));
+  return named.difference(listed);
 }
 
 /** Lets a unit keep a route that a rollout moves to another unit, until that unit is up. */

@@ -159,7 +159,7 @@ function mayHaveName(snapshot: ClusterSnapshot, { unit, machine }: KeptCopy): bo
   if ([addresses, assignments].some((records) => records.get(unit)?.has(machine))) return true;
   if (restore === null) return false;
   if (isRestorePending(restore)) return true;
-  return ![...addresses.keys()].some((each) => nameOf(each) === nameOf(unit));
+  return !addresses.keys().some((each) => nameOf(each) === nameOf(unit));
 }
 
 function nameOf(unit: string): string | undefined {

@@ -149,7 +149,7 @@ function fallbackVersion(
     .flatMap((copy) => (copy.role === 'successor' ? [] : (addressOf(model, copy) ?? [])));
   const usable = all.filter(all.some(({ isUp }) => isUp) ? (a) => a.isUp : (a) => a.isFailing);
   const byVersion = Map.groupBy(usable, (address) => versionsOf(model, address).running);
-  if (byVersion.size < 2 || [...byVersion.keys()].some((hash) => intended.has(hash))) return null;
+  if (byVersion.size < 2 || byVersion.keys().some((hash) => intended.has(hash))) return null;
   const isActive = ({ unit, machine }: CopyAddressFields): boolean => {
     const stored = snapshot.addresses.get(unit)?.get(machine);
     return stored !== undefined && stored.isStandby !== true;

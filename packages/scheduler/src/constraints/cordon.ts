@@ -56,7 +56,7 @@ function isGoingBack({ moves }: ClusterSnapshot, name: string, machine: string):
  * often cordon a machine and then move its data away, so the cordon must not block the way back.
  */
 function hasOldData({ dataOperations }: ClusterSnapshot, name: string, machine: string): boolean {
-  return [...dataOperations.values()].some(({ original, result, units }) => {
+  return dataOperations.values().some(({ original, result, units }) => {
     return result === undefined && original?.machine === machine && units.includes(name);
   });
 }

@@ -31,7 +31,7 @@ export function dryRun(
   options: Pick<PlanOptions, 'relocations' | 'checkAllFor' | 'maxChanges'> = {},
 ): DryRun {
   const held = heldBack(model);
-  const gone = [...model.absent].filter((machine) => !held.has(machine));
+  const gone = [...model.absent.difference(held)];
   const plan = planPlacements(model, {
     now: 0,
     absentSince: new Map(gone.map((machine) => [machine, 0])),

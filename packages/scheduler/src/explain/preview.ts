@@ -218,7 +218,7 @@ function sideEffects(before: DryRun, after: DryRun, requested: Set<string>): Pla
     if (requested.has(name)) continue;
     const was = placesOf(before, name);
     const is = placesOf(after, name);
-    if (was.size === is.size && [...was.keys()].every((machine) => is.has(machine))) continue;
+    if (was.size === is.size && was.keys().every((machine) => is.has(machine))) continue;
     const leaves = [...was.keys()].filter((machine) => !is.has(machine)).sort();
     const takes = [...is.keys()].filter((machine) => !was.has(machine)).sort();
     const reason =

@@ -38,7 +38,7 @@ export async function extendLeaseIfLarge({
 
 /** Returns `PlanOptions.maxChanges`. It is low while machines may be returning or failing over. */
 export function maxChangesFor({ now, wakeAt, absentSince }: LivenessReport): number {
-  const isRecent = [...absentSince.values()].some((since) => now - since < trickle.forMs);
+  const isRecent = absentSince.values().some((since) => now - since < trickle.forMs);
   return wakeAt !== null || isRecent ? trickle.changes : maxPlanChanges;
 }
 

@@ -97,7 +97,7 @@ export class PackageController {
     const drain = { type: 'drain', state: 'draining', origin, since: at, units } as const;
     const stored = snapshot.maintenance.get(id)?.task;
     // The only machine of a cluster has to go on taking units.
-    const hasOthers = [...snapshot.machines.keys()].some((each) => each !== id);
+    const hasOthers = snapshot.machines.keys().some((each) => each !== id);
     const next = stored?.type === 'drain' ? stored : hasOthers ? drain : null;
     return leadership.writeTask(rebootTaskWrite(snapshot, id, packages.group, { next, packages }));
   }

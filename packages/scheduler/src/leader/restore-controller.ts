@@ -89,7 +89,7 @@ export class RestoreController {
       await leadership.writeRoute(record.host, record, record.modRevision);
     if (writes.length > 0) return undefined;
     // The operator has confirmed that these machines are off, so record them as accepted losses.
-    const lost = [...absent].filter((id) => !snapshot.losses.has(id));
+    const lost = [...absent.difference(snapshot.losses)];
     const late = previewRestoreAcceptance(snapshot).missing;
     await writeAddresses(this.#context, addresses);
     const origin = restore.acceptedBy ?? { by: 'musterctl accept' };

@@ -224,7 +224,7 @@ export class LeaderTerm {
   async #catchUpAfterConflicts(refused: PlacementChange[], revision: Revision): Promise<void> {
     const before = this.#conflicts;
     this.#conflicts = new Map(refused.map(({ unit }) => [unit, (before.get(unit) ?? 0) + 1]));
-    const inARow = [...this.#conflicts.values()].reduce((a, b) => Math.max(a, b), 0);
+    const inARow = this.#conflicts.values().reduce((a, b) => Math.max(a, b), 0);
     if (inARow === 1) await waitForRevision(this.#context, revision + 1);
     if (inARow > 1) await rereadCluster(this.#context);
     if (inARow > 2) {

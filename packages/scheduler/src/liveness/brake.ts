@@ -45,7 +45,7 @@ export function decideBrake(
   const gone = lost.size + accepted.size;
   if (isTooMany(gone, present)) return 'on';
   if (suspects === null) return 'waits';
-  const vanishing = [...suspects].filter((machine) => !lost.has(machine)).length;
+  const vanishing = suspects.difference(lost).size;
   return isTooMany(gone + vanishing, present - vanishing) ? 'waits' : 'off';
 }
 
@@ -60,7 +60,7 @@ function isTooMany(lost: number, present: number): boolean {
  */
 export function needsLeaseCheck(input: BrakeInput, cleared: ReadonlySet<string>): boolean {
   const { lost, accepted, present, others } = input;
-  if ([...lost].every((machine) => cleared.has(machine))) return false;
+  if (lost.isSubsetOf(cleared)) return false;
   const gone = lost.size + accepted.size;
   if (isTooMany(gone, present)) return false;
   return isTooMany(gone + others.length, present - others.length);
@@ -82,7 +82,7 @@ export function delayBrakeRelease(
   before: BrakeReleaseDelay | null,
   { lost, now, graceMs }: { lost: ReadonlySet<string>; now: number; graceMs: number },
 ): BrakeReleaseDelay & { readonly isOver: boolean } {
-  const isSame = before?.lost.size === lost.size && [...lost].every((id) => before.lost.has(id));
+  const isSame = before?.lost.size === lost.size && lost.isSubsetOf(before.lost);
   const since = isSame ? before.since : now;
   return { lost, since, isOver: lost.size === 0 || now - since >= graceMs };
 }

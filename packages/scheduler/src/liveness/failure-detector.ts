@@ -73,7 +73,7 @@ export class FailureDetector {
     const suspects = await this.#leaseCheck.suspects(first.input);
     const second = this.#observe(read());
     // If more machines have vanished meanwhile, the leases that were read are inconclusive.
-    const isNew = [...second.input.lost].some((machine) => !first.input.lost.has(machine));
+    const isNew = !second.input.lost.isSubsetOf(first.input.lost);
     return decide(this.#decide(second, isNew ? null : suspects));
   }
 

@@ -302,7 +302,7 @@ function machinesToReboot({ snapshot }: Model): ReadonlySet<string> {
 
 /** Whether room may soon appear, because a stopped musterd returns or terminating units stop. */
 function mayFindTarget(model: Model, from: Host): boolean {
-  return [...model.hosts.values()].some((host) => {
+  return model.hosts.values().some((host) => {
     if (host === from || host.maintenance !== null) return false;
     const isAway = !isSchedulable(host) && host.machine.isShuttingDown !== true;
     return isAway || stoppingUnits(model, host).length > 0;

@@ -45,7 +45,7 @@ export function planNextMoves(model: Model, plan: MadePlan, at: number): MoveRec
   const { snapshot, index } = model;
   const isIdle = snapshot.moves === null && plan.toMove.length === 0;
   const isDraining = ({ task }: Maintenance): boolean => task?.state === 'draining';
-  if (isIdle && ![...snapshot.maintenance.values()].some(isDraining))
+  if (isIdle && !snapshot.maintenance.values().some(isDraining))
     return { moves: null, maintenance: [] };
   return index.tentatively(() => new Mover(model, plan, at).step());
 }

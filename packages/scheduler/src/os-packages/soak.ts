@@ -192,7 +192,7 @@ export function planSoakLoad(
   const { snapshot, hosts } = model;
   const underWay = movesUnderWay(snapshot.moves);
   if (underWay.some(({ to }) => to === canary.machine)) return { moves: [], isComplete: false };
-  const total = [...hosts.values()].reduce((sum, { placed }) => sum + placed.size, 0);
+  const total = hosts.values().reduce((sum, { placed }) => sum + placed.size, 0);
   const limit = Math.max(minUnitLimit, (2 * total) / hosts.size);
   const services = [...unexercisedServices(snapshot, group, canary)].sort(
     ([a, ofA], [b, ofB]) => ofB.length - ofA.length || (a < b ? -1 : 1),

@@ -190,7 +190,7 @@ function withdrawalReason(
   if (why !== undefined) return why;
   if (stored.isLeaving === true) return stored.reason;
   if (stored.role === 'successor') return 'it does not move there after all';
-  const holder = [...wanted.values()].find(({ role }) => role === 'holder');
+  const holder = wanted.values().find(({ role }) => role === 'holder');
   if (holder === undefined) return 'a template does not run';
   const where = `on ${holder.machine}`;
   return stored.role === 'released' ? `it is up ${where}` : `it belongs ${where}`;
@@ -365,7 +365,7 @@ function pinChange(
   const stored = snapshot.pins.get(name);
   if (unit === undefined || (stored === undefined && !unit.requirements.isSticky)) return {};
   const pinRevision = stored?.modRevision ?? 0;
-  const holder = [...wanted.values()].find(({ role }) => role === 'holder')?.machine;
+  const holder = wanted.values().find(({ role }) => role === 'holder')?.machine;
   if (!unit.requirements.isSticky) return holder === undefined ? {} : { pinRevision, pin: null };
   const before = holder === undefined ? undefined : snapshot.assignments.get(name)?.get(holder);
   // An existing assignment must not override a pin that a user has moved or forgotten.

@@ -266,7 +266,7 @@ export class IncrementalModel {
   #readFiles(snapshot: ClusterSnapshot, changed: ReadonlySet<string>): void {
     if (changed.size === 0) return;
     const { units, files } = snapshot;
-    const areSomeGone = [...changed].some((hash) => !files.has(hash));
+    const areSomeGone = !changed.isSubsetOf(files);
     for (const name of areSomeGone ? units.keys() : this.#unreadableFiles.keys()) {
       const unit = units.get(name);
       // During a rolling update a unit depends on its old file as well.

@@ -73,7 +73,7 @@ export function planRestoreAcceptance(model: Model): PlacementChange[] {
 export function planLostAddresses({ snapshot, assigned, kept }: Model): UnitAddressesWrite[] {
   const { machines, addresses } = snapshot;
   const hasUnits = (id: string): boolean => (assigned.get(id)?.size ?? 0) > 0;
-  if (kept.size > 0 || [...machines.keys()].some(hasUnits)) return [];
+  if (kept.size > 0 || machines.keys().some(hasUnits)) return [];
   return [...addresses].flatMap(([unit, byMachine]) => {
     const remove = [...byMachine.keys()].filter((id) => !machines.has(id));
     return remove.length === 0 ? [] : { unit, put: [], remove };

@@ -73,7 +73,7 @@ export function planKeptCopyReleases(
 /** Whether a rollout would recreate a destroyed unit if its release record were deleted. */
 function mayBeCreated(snapshot: ClusterSnapshot, unit: string): boolean {
   if (snapshot.units.has(unit)) return false;
-  return [...snapshot.projects.values()].some((project) => {
+  return snapshot.projects.values().some((project) => {
     const since = currentProjectRevision(snapshot, project)?.units.get(unit)?.since ?? 0;
     return since > project.written || project.unwritten.includes(unit);
   });

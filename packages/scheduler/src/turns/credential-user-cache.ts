@@ -97,7 +97,7 @@ export class CredentialRestartCache {
       });
       return users;
     };
-    const outdated = new Set([...this.#unsteadyOutdated, ...firsts]);
+    const outdated = this.#unsteadyOutdated.union(firsts);
     const instancesOf = (template: string): TemplateInstances => this.#instancesOf(model, template);
     return { outdated, firsts, usersOf, onTrial, instancesOf };
   }

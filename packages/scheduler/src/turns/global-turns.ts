@@ -43,7 +43,7 @@ export function decideGlobalUnitTurns(
     return away === undefined ? null : machineAwayBlocker(model, away.machine);
   }
   // Hold the change if no machine matches: a typo in `MachineMetadata=` would stop all copies.
-  if ([...model.hosts.values()].every((host) => machineMismatch(next, host) !== null)) {
+  if (model.hosts.values().every((host) => machineMismatch(next, host) !== null)) {
     return { type: 'held', reason: 'no machine matches its new content' };
   }
   const withoutRestart = waiting.filter((copy) => !turnRestartsCopy(model, next, copy));

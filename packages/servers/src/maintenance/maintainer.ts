@@ -93,7 +93,7 @@ export class EtcdMaintainer {
     const isUnchanged = status?.leader != null && status.revision === lastRead?.revision;
     const roster = isUnchanged ? lastRead : await admin.roster.read();
     const isBusy = await this.#turns.use(status, roster, signal);
-    const isAnyDue = [...roster.health.values()].some(({ due }) => due !== undefined);
+    const isAnyDue = roster.health.values().some(({ due }) => due !== undefined);
     if (!this.#isLeading || (!isAnyDue && roster.turn === undefined)) return isBusy;
     const { type } = await this.#turns.give(false);
     return isBusy || type === 'give' || type === 'busy';

@@ -118,7 +118,7 @@ export class RosterWatcher {
     if (!isLeading()) return false;
     await processLeaveRequests({ ...this.#options, signal }, roster);
     if (isManaged) await this.#workerRoles.update();
-    const isNoneWaiting = [...roster.departures.values()].every((step) => step === 'stop');
+    const isNoneWaiting = roster.departures.values().every((step) => step === 'stop');
     return isMember && areMembersRight && isNoneWaiting;
   }
 }

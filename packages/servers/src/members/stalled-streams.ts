@@ -78,7 +78,7 @@ export async function untilNoWriteIsBlocked(
       await write();
       notBefore = clock.monotonic() + backlogMs;
     }
-    if (now >= notBefore && [...streams.keys()].every(isGrowing)) return;
+    if (now >= notBefore && streams.keys().every(isGrowing)) return;
     before = streams;
   }
 }

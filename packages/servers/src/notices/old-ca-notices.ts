@@ -59,7 +59,7 @@ export class OldCaNoticeSender {
       .filter(({ id }) => !holders.has(id) || holders.get(id)?.hasOldKeys === true)
       .map(({ address }) => address);
     for (const { text, signature, ...tls } of stored?.notices ?? []) {
-      const due = [...new Set(waiting)].filter((address) => !this.#told.has(address));
+      const due = [...new Set(waiting).difference(this.#told)];
       await forEachLimited(due, maxConcurrentCalls, async (address) => {
         const outcome = await sendRestoreNotice(address, { text, signature }, { ...options, tls });
         if (outcome !== null && outcome !== 'unsure') this.#told.add(address);

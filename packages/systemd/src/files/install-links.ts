@@ -123,7 +123,7 @@ export class InstallLinks {
     if (paths === undefined) return;
     const own = this.#own(unit, links).map(({ path }) => path);
     const kept = new Set(own.filter((path) => paths.has(path)));
-    const surplus = [...paths].filter((path) => !kept.has(path));
+    const surplus = [...paths.difference(kept)];
     if (surplus.length === 0) return;
     this.#recordChange();
     for (const path of surplus) {

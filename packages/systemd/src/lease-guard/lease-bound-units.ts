@@ -121,7 +121,7 @@ export class LeaseBoundUnits {
 
   /** Returns units that may be loaded as lease-bound although their files no longer say so. */
   #unbound(): string[] {
-    return [...this.#loaded].filter((name) => !this.files.bound.has(name));
+    return [...this.#loaded.difference(this.files.bound)];
   }
 
   /** Forgets the formerly lease-bound units for which `mayBeBound` is false. */

@@ -42,7 +42,7 @@ export class PulledImages {
     const name = (await pull()) ?? source;
     const record = async (): Promise<void> => {
       const [id, images] = [await this.#inspect(name, '{{.Id}}'), await store.load()];
-      const isKnown = [...images.keys()].some((key) => key.startsWith(`${id} `));
+      const isKnown = images.keys().some((key) => key.startsWith(`${id} `));
       if (isKnown || before?.includes(id) === false)
         await store.save(new Map(images).set(`${id} ${name}`, 0));
     };

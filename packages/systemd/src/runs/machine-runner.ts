@@ -145,7 +145,7 @@ export class LocalExecRunner implements ExecRunner {
       throw new ExecRefusedError('too-many-runs', `the machine has ${maxRuns} runs: ${remedy}`);
     }
     const short = id.slice(0, 8);
-    const isTaken = [...this.#runs.keys()].some((other) => other.startsWith(short));
+    const isTaken = this.#runs.keys().some((other) => other.startsWith(short));
     try {
       const plan = await planExec(this.#parts, request, isTaken ? `${id}-2` : short);
       this.#assertRoomFor(plan.note);

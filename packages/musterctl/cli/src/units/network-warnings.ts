@@ -13,7 +13,7 @@ import { templateOrName, parseUnitName } from '@muster/core/unit-file/unit-name'
  */
 export function podmanNetworkWarnings(texts: ReadonlyMap<string, string>): Map<string, string[]> {
   const warnings = new Map<string, string[]>();
-  if (![...texts.values()].some(mayBeQuadlet)) return warnings;
+  if (!texts.values().some(mayBeQuadlet)) return warnings;
   const together = new Groups();
   const members = new Map<string, string[]>();
   const globs = new Map<string, string>();

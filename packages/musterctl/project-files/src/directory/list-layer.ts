@@ -115,7 +115,7 @@ export function listDirectoryLayer(
       for (const link of listLinks(entry, reading)) links.set(`${name}/${link.unit}`, link);
     } else checkOtherFile(entry, reading);
   }
-  const hasDropIns = [...dropIns.values()].some(({ files }) => files.size > 0);
+  const hasDropIns = dropIns.values().some(({ files }) => files.size > 0);
   if (entries !== null && units.size + links.size === 0 && !hasDropIns && settings === null) {
     const hint =
       subdirectoryHint([directory], reading.tree) +
