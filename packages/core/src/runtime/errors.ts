@@ -110,8 +110,11 @@ export class SystemdRefusedError extends MusterError {
 
 /** Returns the message of anything that was thrown. */
 export function messageOf(error: unknown): string {
-  const hasMessage = typeof error === 'object' && error !== null && 'message' in error;
-  return String(hasMessage ? error.message : error);
+  if (typeof error !== 'object' || error === null) return String(error);
+  // `using` throws this if its block and the disposal both fail. Its own message says nothing.
+  if ('suppressed' in error && 'error' in error)
+    return `${messageOf(error.suppressed)}; ${messageOf(error.error)}`;
+  return String('message' in error ? error.message : error);
 }
 
 /** Returns the `code` of anything that was thrown, such as `ENOENT`, or '' if it has none. */
