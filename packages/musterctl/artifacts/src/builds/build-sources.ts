@@ -47,7 +47,7 @@ export interface RecipeContext {
 }
 
 /** Reads the sources of a build, and notes at `place` what is wrong with them. */
-async function readBuildSourcesOrReport(
+export async function readBuildSourcesOrReport(
   folder: SourceFolder,
   place: FileLocation,
   context: RecipeContext,
@@ -74,7 +74,7 @@ async function readBuildSourcesOrReport(
  * unit needs no build.
  * @throws {FileSourceError}
  */
-export async function readBuildSources(
+async function readBuildSources(
   { folder: start, label, isExcluded = () => false }: SourceFolder,
   { origin, layers }: { readonly origin: FileSourceLocator; readonly layers: readonly string[] },
   options: Omit<Parameters<typeof readBundle>[1], 'label'>,
