@@ -60,7 +60,7 @@ const forDisplay: Exceptions = {
     3,
     "finds the line of a message by the file's own option names",
   ],
-  'core/status/unit-problems.ts': [1, 'shows problems as one if only their units differ'],
+  'control/problems/unit-problems.ts': [1, 'shows problems as one if only their units differ'],
   'core/text/group-reasons.ts': [1, 'shows texts as one if only their numbers differ'],
   'updates/apt/apt-errors.ts': [3, 'shortens the logs of apt and dpkg, which have no codes'],
   'telemetry/log.ts': [1, 'does not log a cause that the message quotes'],

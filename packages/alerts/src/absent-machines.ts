@@ -2,7 +2,7 @@ import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { Identity } from '@muster/core/model/access';
 import type { DataOperation } from '@muster/core/model/data-operation';
 import type { Restore } from '@muster/core/recovery/restore';
-import type { clusterProblemsOf } from '@muster/core/status/problems';
+import type { ClusterProblem } from '@muster/core/status/finding';
 
 /**
  * Returns a `machine-absent` problem for each missing machine. The regular problem ends with the
@@ -13,7 +13,7 @@ import type { clusterProblemsOf } from '@muster/core/status/problems';
 export function absentMachineProblems(
   snapshot: Pick<ClusterSnapshot, 'machines' | 'gone' | 'notified'>,
   holders: readonly Pick<Identity, 'name' | 'role' | 'revoked'>[] | null,
-): ReturnType<typeof clusterProblemsOf> {
+): ClusterProblem[] {
   const code = 'machine-absent';
   const seen = new Set(snapshot.gone?.keys());
   for (const open of snapshot.notified?.open ?? [])

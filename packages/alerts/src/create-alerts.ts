@@ -10,7 +10,7 @@ import type { Identity } from '@muster/core/model/access';
 import { machineDisplayNames } from '@muster/core/model/machine-names';
 import { isRestorePending } from '@muster/core/recovery/restore';
 import type { ClockAndLog } from '@muster/core/runtime/log';
-import { rebootsAsPlanned } from '@muster/core/status/server-problems';
+import { rebootsAsPlanned } from '@muster/core/status/planned-reboot';
 import { downServices } from '@muster/core/status/service-impact';
 import { isRecoveringFromUpdate } from '@muster/core/updates/package-undo';
 import type { ServerStatusCache } from '@muster/servers/health/server-status-cache';

@@ -2,10 +2,11 @@ import { renderProjects, renderRollout } from '@muster/control/projects/render-p
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { PlacementExplainer } from '@muster/core/interfaces/explainer';
 import { isRestorePending } from '@muster/core/recovery/restore';
-import { stalledRolloutMs } from '@muster/core/status/rollout-problems';
+import type { ClusterProblem } from '@muster/core/status/finding';
+import { stalledRolloutMs } from '@muster/core/status/stall-times';
 import { surgeNameOf } from '@muster/core/unit-file/surge-name';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
-import type { AlertSubject, ClusterProblem } from './subjects.ts';
+import type { AlertSubject } from './subjects.ts';
 
 /*
  * A commit that fails has one alert, which takes the place of those for the failure of its sync and

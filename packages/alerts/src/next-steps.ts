@@ -1,5 +1,5 @@
 import { detailsHintOf } from '@muster/core/status/details-hint';
-import type { clusterProblemsOf } from '@muster/core/status/problems';
+import type { ClusterProblem } from '@muster/core/status/finding';
 
 /** The steps of one alert fit into the shortest message, with its title and packages. */
 const maxLength = 1100;
@@ -10,10 +10,7 @@ export const statusStep = 'See all steps: musterctl status';
  * Returns the steps that `status` prints below a problem, without the lines of its log.
  * @param names - validated host names, by machine id
  */
-export function nextStepsOf(
-  problem: ReturnType<typeof clusterProblemsOf>[number],
-  names: ReadonlyMap<string, string>,
-): string {
+export function nextStepsOf(problem: ClusterProblem, names: ReadonlyMap<string, string>): string {
   const nameOf = (id: string): string => names.get(id) ?? id;
   // Commands keep the ids, because another machine may have the name when somebody runs them.
   const steps = problem.remedy

@@ -1,8 +1,8 @@
 import type { AlertState } from '@muster/core/model/notify';
+import type { ClusterProblem } from '@muster/core/status/finding';
 import { emptyAlertState, queueDueAlerts } from './plan-changes.ts';
 import { formatAlertBody } from './sender.ts';
 import { groupProblemsBySubject } from './subjects.ts';
-import type { ClusterProblem } from './subjects.ts';
 
 const id = 'a'.repeat(32);
 

@@ -1,10 +1,8 @@
 import type { OngoingAlert } from '@muster/core/model/notify';
 import type { ServerSurvey } from '@muster/core/recovery/servers';
-import type { clusterProblemsOf } from '@muster/core/status/problems';
+import type { ClusterProblem } from '@muster/core/status/finding';
 import { templateOf } from '@muster/core/unit-file/unit-name';
 import { nextStepsOf } from './next-steps.ts';
-
-export type ClusterProblem = ReturnType<typeof clusterProblemsOf>[number];
 
 /** The subject of an alert: a machine, a template or anything else that has a problem. */
 export interface AlertSubject extends OngoingAlert {

@@ -5,7 +5,7 @@ import type { JobEnd } from '@muster/core/interfaces/systemd';
 import type { LocalTraffic } from '@muster/core/model/traffic';
 import type { Clock } from '@muster/core/runtime/clock';
 import { version } from '@muster/core/runtime/version';
-import { clusterProblemCodes } from '@muster/core/status/problems';
+import { clusterProblemCodes } from '@muster/core/status/problem-codes';
 import type { Registry as MusterRegistry } from '@muster/registry/registry';
 import type { StoreMetricsObserver } from '@muster/registry/store/observed-store';
 import type { SchedulerGauges } from '@muster/scheduler/leader/plan-counts';
@@ -101,7 +101,9 @@ function addProblemMetrics(factory: MetricFactory, read: MetricSources['problems
   const help = 'Current problems of the cluster, by code; only on the leader.';
   factory.computedByLabel('code', { name: 'muster_causes', help }, () => {
     const problems = read();
-    const counts = new Map(problems && clusterProblemCodes.map((code) => [code, 0]));
+    const counts = new Map<string, number>(
+      problems && clusterProblemCodes.map((code) => [code, 0]),
+    );
     for (const { code } of problems ?? []) counts.set(code, (counts.get(code) ?? 0) + 1);
     return counts;
   });

@@ -2,7 +2,7 @@ import type { AccessRegistry } from '@muster/core/interfaces/access';
 import { allProjects, isMachineRole } from '@muster/core/model/access';
 import type { Authorities, Identity, JoinToken } from '@muster/core/model/access';
 import { ConflictError, InvalidInputError } from '@muster/core/runtime/errors';
-import { isLongLivedToken, tokenInUseMs } from '@muster/core/status/expiry-problems';
+import { isLongLivedToken, tokenInUseMs } from '@muster/core/status/token-expiry';
 import type { NewTokenBody, TokenInfoBody } from '@muster/protocol/bodies';
 import type { RequesterAndTime } from './certificates.ts';
 import { caFingerprintOf, nodeCrypto, sha256 } from './keys.ts';

@@ -2,7 +2,7 @@ import type { NumberMapStore } from '@muster/core/interfaces/unit-ports';
 import type { HealthCheckState } from '@muster/core/model/check-state';
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import { isActive } from '@muster/core/status/activity';
-import { stalledStartMs } from '@muster/core/status/service-problems';
+import { stalledStartMs } from '@muster/core/status/stall-times';
 import type { UnitInput } from '../decide/unit-task.ts';
 import type { RunningServiceFile } from './service-files.ts';
 

@@ -15,7 +15,7 @@ import { partialCopyText, wayBackOf } from '@muster/core/data/way-back';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { effectiveDataOperation, canUndoDataRestore } from '@muster/core/model/data-operation';
 import type { DataOperation } from '@muster/core/model/data-operation';
-import { currentBackupFaults, stoppedForBackup } from '@muster/core/status/data-backup-problems';
+import { currentBackupFaults, stoppedForBackup } from '@muster/core/status/data-backup-status';
 import { mergeTimerHistory } from '@muster/core/unit-facts/timer-history';
 import type { DataBackupsBody, DataCopiesBody, DataOperationBody } from '@muster/protocol/bodies';
 import {

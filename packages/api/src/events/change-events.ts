@@ -1,9 +1,6 @@
 import type { ChangeFailure } from '@muster/core/model/rolling-update';
 import { describeErrorCheck } from '@muster/core/routes/error-limit';
-import {
-  describeChangeFailure,
-  describeRollback,
-} from '@muster/core/status/rolling-update-problems';
+import { describeChangeFailure, describeRollback } from '@muster/core/status/change-phrases';
 import type { EventContent } from '@muster/protocol/schemas/event';
 import { shortMachineId } from '@muster/protocol/schemas/transition';
 import type { RecordChangeOf } from './event-parts.ts';

@@ -8,7 +8,7 @@ import { isRolledOut } from '@muster/core/projects/pending-writes';
 import { quorumStatusOf } from '@muster/core/recovery/servers';
 import { missingSetupOf } from '@muster/core/status/checklist';
 import { conditionOf } from '@muster/core/status/condition';
-import { rebootsAsPlanned } from '@muster/core/status/server-problems';
+import { rebootsAsPlanned } from '@muster/core/status/planned-reboot';
 import { upgradeWaitsFor } from '@muster/core/status/upgrade';
 import type { ClusterProblemsBody } from '@muster/protocol/bodies';
 import { toJsonBuffer } from '../http/exchange.ts';

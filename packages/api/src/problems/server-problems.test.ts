@@ -1,10 +1,10 @@
+import { findDownServers } from '@muster/control/problems/server-problems';
 import type { DataOperation } from '@muster/core/model/data-operation';
 import { recordVersion } from '@muster/core/model/releases';
 import type { ServerHealth } from '@muster/core/recovery/server-health';
 import type { SurveyedServer } from '@muster/core/recovery/servers';
 import { hashUnitFile, parseUnitFile } from '@muster/core/unit-file/parser';
 import type { ClusterProblemsBody } from '@muster/protocol/bodies';
-import { findDownServers } from '../../../core/src/status/server-problems.ts';
 import {
   healthOf,
   mebi,

@@ -7,6 +7,10 @@ import { previewRestoreAcceptance, startsAfterAcceptance } from '@muster/core/ac
 import type { KeptUnitRelocation } from '@muster/core/acceptance/preview';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { isRestorePending } from '@muster/core/recovery/restore';
+import {
+  unrestoredMachineAddresses,
+  twoClustersRemedy,
+} from '@muster/core/recovery/unrestored-machines';
 import { isKeptCopyReleased, keptCopiesOf } from '@muster/core/status/kept-copies';
 import {
   jobsWithForgottenRun,
@@ -14,10 +18,6 @@ import {
   newerPinNotes,
   noteAgainstPin,
 } from '@muster/core/status/noted-records';
-import {
-  unrestoredMachineAddresses,
-  twoClustersRemedy,
-} from '@muster/core/status/restore-problems';
 import { shortList } from '@muster/core/text/first-few';
 import type {
   AcceptRestoreRequest,

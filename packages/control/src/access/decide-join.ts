@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import type { Identity, JoinToken } from '@muster/core/model/access';
 import type { Machine } from '@muster/core/model/machine';
 import { ConflictError, InvalidInputError } from '@muster/core/runtime/errors';
-import { isLongLivedToken } from '@muster/core/status/expiry-problems';
+import { isLongLivedToken } from '@muster/core/status/token-expiry';
 import type { JoinRequest } from '@muster/protocol/bodies';
 import type { RequesterAndTime } from '@muster/trust/certificates';
 import { assertOneRolePerName, roleAndProjectOf, shortTokenId } from '@muster/trust/tokens';

@@ -1,8 +1,8 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { isPublicAddress, publicAddressWarning } from '@muster/core/model/firewall';
+import type { Machine } from '@muster/core/model/machine';
 import type { PortClaim } from '@muster/core/options/ports';
 import { firewallPortsOf } from '@muster/core/options/public-ports';
-import { whyFirewallIsOpen } from '@muster/core/status/machine-problems';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
 import type { FirewallBody } from '@muster/protocol/bodies';
 
@@ -53,4 +53,10 @@ export function openPortWarner({ firewall, machines }: ClusterSnapshot) {
       (line) => `the firewall leaves ${line} open: name the machine's port, as in 8080:80`,
     );
   };
+}
+
+/** Returns why a machine cannot follow `cluster set firewall=`, or null if nothing is known. */
+export function whyFirewallIsOpen({ addresses, firewallProblem }: Machine): string | null {
+  const unable = 'its musterd has not been set up by init or join';
+  return addresses === undefined ? unable : (firewallProblem ?? null);
 }

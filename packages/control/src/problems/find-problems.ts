@@ -1,14 +1,16 @@
 import type { PlacementExplainer } from '@muster/core/interfaces/explainer';
 import { builderProjectOf } from '@muster/core/projects/builder-unit';
 import { conditionOf } from '@muster/core/status/condition';
-import { clusterProblemsOf } from '@muster/core/status/problems';
-import { stalledRolloutMs } from '@muster/core/status/rollout-problems';
+import type { ClusterProblem } from '@muster/core/status/finding';
+import { stalledRolloutMs } from '@muster/core/status/stall-times';
 import { renderProjects, renderRollout, stuckRollingUpdates } from '../projects/render-projects.ts';
 import { renderAbsentMachines } from '../render/absent-machines.ts';
 import { renderStates } from '../render/render.ts';
+import type { ProblemEvidence } from './finder.ts';
+import { clusterProblemsOf } from './problems.ts';
 
 export type ProblemSources = Pick<
-  Parameters<typeof clusterProblemsOf>[0],
+  ProblemEvidence,
   'snapshot' | 'now' | 'silentSince' | 'survey' | 'identities'
 >;
 
@@ -17,7 +19,7 @@ export function findClusterProblems(
   known: ProblemSources,
   explainer: PlacementExplainer,
   stuck = stuckRollingUpdates(known.snapshot, explainer),
-): ReturnType<typeof clusterProblemsOf> {
+): ClusterProblem[] {
   const { snapshot, now } = known;
   const { projects } = renderProjects(snapshot, explainer);
   return clusterProblemsOf({

@@ -120,3 +120,6 @@ function verdict(votes: QuorumStatus): string {
   if (spare === 0) return more ? 'no more may fail' : 'none may fail';
   return `${spare}${more ? ' more' : ''} may fail`;
 }
+
+export const compactionRemedy =
+  "Give musterd's user of etcd the role root. Or start etcd with --auto-compaction-retention=1h, and set etcd.compact to off.";

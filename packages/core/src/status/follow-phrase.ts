@@ -1,5 +1,5 @@
+import type { ProjectSource } from '../model/project.ts';
 import type { CommitPhase } from '../model/sync-attempt.ts';
-import type { FollowedProject } from './finding.ts';
 
 const phaseWords: Partial<Record<CommitPhase, string>> = {
   fetching: 'being fetched',
@@ -41,4 +41,21 @@ export function describeAttempt(attempt: {
 /** It keeps the suffix `-dirty`. */
 function shortCommit(id: string): string {
   return id.replace(/^([0-9a-f]{7})[0-9a-f]*/, '$1');
+}
+
+/** A project that follows git. The API's schema `FollowStatus` describes the fields. */
+export interface FollowedProject extends Pick<ProjectSource, 'url' | 'ref' | 'commit' | 'unit'> {
+  readonly project: string;
+  readonly timers: readonly string[];
+  readonly deployed: string | null;
+  readonly resets: boolean;
+  readonly hasPrune: boolean;
+  readonly stopped?: SyncFault & { readonly code: 'stopped' | 'gone' };
+  readonly failure?: SyncFault;
+  readonly byHand?: SyncFault;
+}
+
+interface SyncFault {
+  readonly why: string;
+  readonly unit: string | null;
 }

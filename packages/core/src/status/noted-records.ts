@@ -85,3 +85,16 @@ export function jobsWithForgottenRun({ machines, runs, states }: ClusterSnapshot
   );
   return [...new Set(jobs.map(({ name }) => name))].sort();
 }
+
+/** The operator passes the value on, because a worker's word alone must not change a secret. */
+export function adviceForKeptCredential(kept: KeptCredential, isOnHold: boolean): string[] {
+  const { name, machines, isInBackup } = kept;
+  const revert = isInBackup
+    ? [`To let the backup win, which loses the newer value: musterctl accept --replace ${name}`]
+    : [];
+  // Only muster can set the certificates that it has issued.
+  if (name.startsWith(proxyCredentialPrefixes.issued)) return revert;
+  const read = `musterctl ssh --machine ${machines[0]} sudo cat /var/lib/muster/credstore/${name}`;
+  const set = `musterctl secret set ${isOnHold ? '--no-restart ' : ''}${name}`;
+  return [`To give it to the cluster: ${read} | ${set}`, ...revert];
+}

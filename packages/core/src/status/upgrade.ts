@@ -7,18 +7,10 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Identity } from '../model/access.ts';
 import { isMachineRole } from '../model/access.ts';
-import {
-  isUnsupportedMusterd,
-  isUnsupportedVersion,
-  isUpgraded,
-  previousRelease,
-  recordVersion,
-} from '../model/releases.ts';
+import { isUpgraded, previousRelease, recordVersion } from '../model/releases.ts';
 import { isRestorePending } from '../recovery/restore.ts';
-import { manualPage } from '../runtime/manual.ts';
 import { shortList } from '../text/first-few.ts';
 import { unfinishedUndos } from '../updates/package-undo.ts';
-import type { ProblemFinder } from './finding.ts';
 
 export interface UpgradeObstacle {
   readonly code: 'machines' | 'packages' | 'restore' | 'confirmation' | 'leader';
@@ -124,25 +116,3 @@ function mayRollPackagesBack({ packageUpdates, machines }: ClusterSnapshot): boo
   });
   return isUpdating || keepsOldFiles;
 }
-
-/** A server without an agent has no presence, and shows only as the leader or by its health. */
-export const findUnsupportedMachines: ProblemFinder = ({ snapshot, survey }) => {
-  const { machines, leader } = snapshot;
-  const ids = new Set([
-    ...[...machines.values()].filter(isUnsupportedMusterd).map(({ id }) => id),
-    ...(leader !== null && isUnsupportedMusterd(leader) ? [leader.machine] : []),
-    ...(survey?.servers ?? []).flatMap(({ health }) =>
-      health !== null && isUnsupportedVersion(health.version) ? health.machine : [],
-    ),
-  ]);
-  if (ids.size === 0) return [];
-
-  const sorted = [...ids].sort();
-  const { version } = previousRelease;
-  return {
-    title: `muster is too old on ${shortList(sorted)}`,
-    why: `This release works only beside ${version}. A musterd from before that gets no new units, and ignores later options if it leads or runs the proxy.`,
-    remedy: `Upgrade to ${version} there, and then to this release: ${manualPage('docs/guides/upgrade.md')}`,
-    machines: sorted,
-  };
-};

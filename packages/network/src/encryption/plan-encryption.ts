@@ -6,7 +6,7 @@ import {
   machinesBehindEncryption,
   tunnelFailures,
   whyNoTunnelPeer,
-} from '@muster/core/status/encryption-problems';
+} from '@muster/core/status/tunnel-status';
 import { isWellFormedPeer } from './tunnel-host.ts';
 
 type Settings = Omit<EncryptionSettings, 'modRevision'>;

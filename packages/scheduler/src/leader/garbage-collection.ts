@@ -2,8 +2,8 @@ import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { Revision } from '@muster/core/model/unit';
 import { usedUnitFiles } from '@muster/core/projects/used-unit-files';
 import { isRestorePending } from '@muster/core/recovery/restore';
+import { compactionRemedy } from '@muster/core/recovery/servers';
 import type { ClockAndLog } from '@muster/core/runtime/log';
-import { compactionRemedy } from '@muster/core/status/problems';
 import { UnusedBundleTracker } from '../files/unused-bundles.ts';
 import type { TermContext } from './scheduler-options.ts';
 

@@ -1,10 +1,10 @@
 import { Readable } from 'node:stream';
+import { findFailingClusterBackup } from '@muster/control/problems/backup-storage-problems';
 import type { Restore } from '@muster/core/recovery/restore';
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { openFakeRegistry } from '@muster/registry/fake-registry';
 import { MemoryStore } from '@muster/registry/memory/memory-store';
 import type { Registry } from '@muster/registry/registry';
-import { findFailingClusterBackup } from '../../../core/src/status/backup-storage-problems.ts';
 import { silentLog } from '../../../registry/src/fake-registry.ts';
 import { encodeRestore } from '../../../registry/src/records/restore-codec.ts';
 import { put } from '../../../registry/src/store/store.ts';

@@ -1,5 +1,5 @@
+import { clusterProblemsOf } from '@muster/control/problems/problems';
 import { StoreUntrustedError } from '@muster/core/runtime/errors';
-import { clusterProblemsOf } from '@muster/core/status/problems';
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
 import { MemoryIdentityStore } from '@muster/registry/fake-registry';
 import { MemoryStore } from '@muster/registry/memory/memory-store';

@@ -1,7 +1,8 @@
 import { statSync } from 'node:fs';
 import { Command } from 'commander';
+import { clusterProblemsOf } from '@muster/control/problems/problems';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
-import { clusterProblemCodes, clusterProblemsOf } from '@muster/core/status/problems';
+import { clusterProblemCodes } from '@muster/core/status/problem-codes';
 import { emptyAlertState, queueDueAlerts } from '../../../../alerts/src/plan-changes.ts';
 import { formatAlertBody } from '../../../../alerts/src/sender.ts';
 import { groupProblemsBySubject } from '../../../../alerts/src/subjects.ts';

@@ -1,6 +1,6 @@
 import { findClusterProblems } from '@muster/control/problems/find-problems';
+import { clusterProblemsOf } from '@muster/control/problems/problems';
 import type { TimerJobRun } from '@muster/core/model/timer';
-import { clusterProblemsOf } from '@muster/core/status/problems';
 import { createExplainer } from '@muster/scheduler/explain/explainer';
 import { ProjectCluster, service } from './project-cluster.ts';
 

@@ -1,7 +1,7 @@
 import { requestUnitMove } from '@muster/control/machines/move-unit';
 import { requestDrain } from '@muster/control/machines/write-maintenance';
+import { clusterProblemsOf } from '@muster/control/problems/problems';
 import { renderStates } from '@muster/control/render/render';
-import { clusterProblemsOf } from '@muster/core/status/problems';
 import { createExplainer } from '@muster/scheduler/explain/explainer';
 import { fileOf, ProjectCluster, service, template } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';

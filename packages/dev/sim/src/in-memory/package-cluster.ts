@@ -1,9 +1,9 @@
+import { clusterProblemsOf } from '@muster/control/problems/problems';
 import { renderOsUpdates } from '@muster/control/updates/render-updates';
 import { writeUpdateGroup } from '@muster/control/updates/write-group';
 import { actOnPackageRollout } from '@muster/control/updates/write-packages';
 import { writePackageSkips } from '@muster/control/updates/write-skips';
 import type { PackageReport, PackageUpdates } from '@muster/core/model/package-updates';
-import { clusterProblemsOf } from '@muster/core/status/problems';
 import type { OsUpdatesBody, PackageAction, UpdateGroupPatch } from '@muster/protocol/bodies';
 import { createExplainer } from '@muster/scheduler/explain/explainer';
 import type { PackageManager } from '@muster/updates/apt/apt';

@@ -1,5 +1,5 @@
 import { describeRevocations } from '@muster/core/recovery/restore';
-import { adviceForKeptCredential } from '@muster/core/status/restore-problems';
+import { adviceForKeptCredential } from '@muster/core/status/noted-records';
 import { escapeControls } from '@muster/core/text/printable';
 import type { RestoreStatusBody } from '@muster/protocol/bodies';
 import { shortNameList } from '@muster/cli-base/output/fold-names';

@@ -1,4 +1,4 @@
-import type { ClusterProblemCode } from '@muster/core/status/problems';
+import type { ClusterProblemCode } from '@muster/core/status/problem-codes';
 import { shortList } from '@muster/core/text/first-few';
 import { describeUndo } from '@muster/core/updates/package-undo';
 import type { ClusterResponses, Machine } from './cluster.ts';

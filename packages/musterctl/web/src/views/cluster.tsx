@@ -1,4 +1,4 @@
-import type { ClusterProblemCode } from '@muster/core/status/problems';
+import type { ClusterProblemCode } from '@muster/core/status/problem-codes';
 import type { RoutesBody } from '@muster/protocol/bodies';
 import type { Machine } from '../model/cluster.ts';
 import { machineUpdates } from '../model/os-updates.ts';

@@ -1,0 +1,53 @@
+import { advisedSteps, wayBackLine, wayBackOf } from '@muster/core/data/way-back';
+import { groupBy } from '@muster/core/runtime/group-by';
+import type { ProblemFinder } from './finder.ts';
+
+/** Finds backup groups that their machine does not start, because it lacks their data. */
+export const findUnitsAwaitingRestore: ProblemFinder = ({ snapshot, now }) => {
+  const waiting = [];
+  for (const copies of snapshot.states.values()) {
+    for (const state of copies.values()) if (state.awaitsData?.needsRestore) waiting.push(state);
+  }
+  return [...groupBy(waiting, ({ awaitsData }) => awaitsData?.unit ?? '')].map(([unit, states]) => {
+    const [{ machine }] = states;
+    return {
+      subject: unit,
+      title: `${unit} waits for its data, and is down`,
+      why: `It has a backup, and ${machine} lacks its data. The units that share its machine wait too.`,
+      remedy: [
+        ...advisedSteps(wayBackOf(snapshot, unit, now)).map(wayBackLine),
+        `Or give them up, and start it empty: musterctl data restore --empty ${unit}`,
+      ].join('\n'),
+      units: states.map((state) => state.unit).sort(),
+      machines: [machine],
+    };
+  });
+};
+
+/** Finds units that have started without an answer of their storage, or on a directory that may be new. */
+export const findUncheckedStarts: ProblemFinder = ({ snapshot, now }) =>
+  [...snapshot.machines.values()].flatMap(({ id, uncheckedStarts = [] }) =>
+    uncheckedStarts.flatMap(({ unit, hasSnapshots }) => {
+      if (snapshot.assignments.get(unit)?.get(id)?.backup?.unit !== unit) return [];
+      const common = { subject: unit, units: [unit], machines: [id] };
+      if (hasSnapshots)
+        return {
+          ...common,
+          title: `${unit} may have started empty, although it has older snapshots`,
+          why: 'Its storage could not be asked at its start, or a directory was replaced with one that is not proven to be a complete copy. A restore passes over all snapshots since then.',
+          remedy: [
+            `If the present data are the right ones, keep them. That loses nothing: musterctl data accept ${unit}`,
+            `Otherwise, see the snapshots: musterctl data list ${unit}`,
+            ...wayBackOf(snapshot, unit, now)
+              .filter(({ code }) => code === 'restore')
+              .map(wayBackLine),
+          ].join('\n'),
+        };
+      return {
+        ...common,
+        title: `${unit} may have started empty, and may have older snapshots`,
+        why: `${id} cannot read its storage, and keeps trying.`,
+        remedy: `See why: musterctl data list ${unit}`,
+      };
+    }),
+  );
