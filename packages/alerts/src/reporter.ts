@@ -7,6 +7,7 @@ import { backoffMs } from '@muster/core/runtime/backoff';
 import { ConflictError } from '@muster/core/runtime/errors';
 import { warnOnce } from '@muster/core/runtime/log';
 import type { ClockAndLog } from '@muster/core/runtime/log';
+import { runPeriodically } from '@muster/core/runtime/periodic';
 import { linkSignals } from '@muster/core/runtime/signals';
 import { queueDeployMessages } from './deploy-messages.ts';
 import {
@@ -73,7 +74,7 @@ class Reporter {
     const { clock, log } = this.#options;
     const warn = warnOnce(log, 'noting causes failed, will try again');
     let failures = 0;
-    while (!this.#signal.aborted) {
+    await runPeriodically({ clock, everyMs: passMs, signal: this.#signal }, async () => {
       try {
         await this.#pass();
         failures = 0;
@@ -82,8 +83,7 @@ class Reporter {
         failures += 1;
         warn(err, failures);
       }
-      await clock.sleep(passMs, this.#signal);
-    }
+    });
   }
 
   /** A failed pass sends no heartbeat, so that the receiver notices that alerts are not working. */

@@ -1,5 +1,6 @@
 import { formatListenAddress } from '@muster/api/listen/listen-address';
 import type { Log } from '@muster/core/runtime/log';
+import { runPeriodically } from '@muster/core/runtime/periodic';
 import { checkCertificates } from '@muster/host/config/certificate-problems';
 import type { CertificateProblems } from '@muster/host/config/certificate-problems';
 import type { Config } from '@muster/host/config/config-model';
@@ -50,8 +51,7 @@ export async function checkCertificatesDaily(
   context: ComponentContext,
   signal: AbortSignal,
 ): Promise<void> {
-  while (!signal.aborted) {
-    await context.clock.sleep(checkEveryMs, signal);
-    if (!signal.aborted) await warnOfCertificates(context);
-  }
+  const { clock } = context;
+  const period = { clock, everyMs: checkEveryMs, firstAfterMs: checkEveryMs, signal };
+  await runPeriodically(period, () => warnOfCertificates(context));
 }

@@ -1,4 +1,5 @@
 import type { ClockAndLog } from '@muster/core/runtime/log';
+import { runPeriodically } from '@muster/core/runtime/periodic';
 import { withoutSurgePrefix } from '@muster/core/unit-file/surge-name';
 import type { ManagerKind } from '@muster/systemd/files/locations';
 import { readCpuAndMemory } from '@muster/systemd/manager/use-meter';
@@ -39,7 +40,7 @@ export class UsageSampler {
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#options;
     let isFailing = false;
-    while (!signal.aborted) {
+    await runPeriodically({ clock, everyMs, signal }, async () => {
       try {
         await this.sample();
         isFailing = false;
@@ -47,8 +48,7 @@ export class UsageSampler {
         if (!isFailing) log.warn({ err }, 'cannot sample the resource usage');
         isFailing = true;
       }
-      await clock.sleep(everyMs, signal);
-    }
+    });
   }
 
   /** The first call stores nothing, because a rate needs two readings. */

@@ -1,5 +1,6 @@
 import type { MachineOsStatus } from '@muster/core/model/update';
 import type { ClockAndLog } from '@muster/core/runtime/log';
+import { runPeriodically } from '@muster/core/runtime/periodic';
 import type { Environment } from '@muster/host/config/config-sources';
 import { runProgram } from '@muster/systemd/programs/run-program';
 import script from './host-checks.sh' with { type: 'text' };
@@ -23,15 +24,14 @@ export async function repeatHostChecks(
   const { env, clock, log, state, root = '' } = options;
   const command = ['sh', '-c', script, 'host-checks', root];
   let isFailing = false;
-  while (!signal.aborted) {
+  await runPeriodically({ clock, everyMs: checkEveryMs, signal }, async () => {
     const result = await runProgram(command, { env, signal, timeoutMs: 30_000 });
     if (signal.aborted) return;
     if (result.status === 0) state.found({ host: parseFindings(result.stdout) });
     else if (!isFailing)
       log.warn({ error: result.errorText }, 'cannot look for other rebooters and old databases');
     isFailing = result.status !== 0;
-    await clock.sleep(checkEveryMs, signal);
-  }
+  });
 }
 
 function parseFindings(output: string): HostFindings {

@@ -2,6 +2,7 @@ import { existsSync, statSync } from 'node:fs';
 import type { Systemd } from '@muster/core/interfaces/systemd';
 import type { OutdatedReport } from '@muster/core/model/update';
 import type { ClockAndLog } from '@muster/core/runtime/log';
+import { runPeriodically } from '@muster/core/runtime/periodic';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
 import { findReplacedFile, systemUnitCgroups } from '@muster/systemd/host/replaced-files';
 import type { ReplacedFile } from '@muster/systemd/host/replaced-files';
@@ -69,9 +70,8 @@ export async function watchOutdatedUnits(
   let stamps = { polled: '', scanned: '' };
   let scanAt = 0;
   let error: string | null = null;
-  for (;;) {
-    await clock.sleep(pollEveryMs, signal);
-    if (signal.aborted) return;
+  const period = { clock, everyMs: pollEveryMs, firstAfterMs: pollEveryMs, signal };
+  await runPeriodically(period, async () => {
     try {
       const stamp = watch.installStamp();
       // An installation changes the stamp many times, so the scan waits until it stays the same.
@@ -89,7 +89,7 @@ export async function watchOutdatedUnits(
       scanAt = Math.min(scanAt, clock.monotonic() + retryAfterMs);
     }
     if (!signal.aborted) state.foundOutdated(toReport(found, error));
-  }
+  });
 }
 
 /** A unit's name and its cgroup. */

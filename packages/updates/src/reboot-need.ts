@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { unknownNextOsVersion } from '@muster/core/model/update';
 import type { MachineOsStatus } from '@muster/core/model/update';
 import type { Clock } from '@muster/core/runtime/clock';
+import { runPeriodically } from '@muster/core/runtime/periodic';
 import type { OsRebootServices } from '@muster/systemd/host/host-system';
 import { toShortLine } from './short-line.ts';
 import type { ShellCommandResult } from './shell-command.ts';
@@ -42,7 +43,7 @@ export async function watchRebootNeed(watch: NeedWatch, signal: AbortSignal): Pr
   let { known } = watch;
   let last = { need: known ?? no, hasFile: false, at: -Infinity };
   let lastCause: string | undefined;
-  while (!signal.aborted) {
+  await runPeriodically({ clock, everyMs: pollEveryMs, signal }, async () => {
     const hasFile = watch.hasFile();
     const isSettled = hasFile === last.hasFile && isDeepStrictEqual(last.need, known);
     if (!isSettled || clock.monotonic() - last.at >= askEveryMs) {
@@ -55,8 +56,7 @@ export async function watchRebootNeed(watch: NeedWatch, signal: AbortSignal): Pr
       }
       last = { need, hasFile, at: clock.monotonic() };
     }
-    await clock.sleep(pollEveryMs, signal);
-  }
+  });
 }
 
 /** Asks all sources. Any `yes` wins, and update_engine comes first because it knows the version. */

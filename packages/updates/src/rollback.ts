@@ -1,5 +1,6 @@
 import type { PackageReport, PackageUpdates, UndoReport } from '@muster/core/model/package-updates';
 import type { ClockAndLog } from '@muster/core/runtime/log';
+import { runPeriodically } from '@muster/core/runtime/periodic';
 import { undoOf } from '@muster/core/updates/package-undo';
 import { describeNetworkWarning, describeUndoRefusal, withUndoStatus } from './undo-report.ts';
 import type { UndoStatus, UpdateUndo } from './undo/update-undo.ts';
@@ -33,7 +34,7 @@ export class Rollback {
   async reportContact(canFollowOrders: () => boolean, signal: AbortSignal): Promise<void> {
     const { undo, stickyUnits, hasLease, clock, log } = this.#options;
     let hasWarned = false;
-    while (!signal.aborted) {
+    await runPeriodically({ clock, everyMs: contactEveryMs, signal }, async () => {
       try {
         if (this.#isGuarded && hasLease() && canFollowOrders())
           await undo.noteContact(stickyUnits());
@@ -41,8 +42,7 @@ export class Rollback {
         if (!hasWarned) log.warn({ err }, 'cannot tell the update guard that the cluster answers');
         hasWarned = true;
       }
-      await clock.sleep(contactEveryMs, signal);
-    }
+    });
   }
 
   async hasGivenUp(frozenAt: number): Promise<boolean> {

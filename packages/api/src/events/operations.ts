@@ -6,6 +6,7 @@ import { HistoryCompactedError } from '@muster/core/interfaces/history';
 import type { ChangeBatch, HistoryQuery } from '@muster/core/interfaces/history';
 import type { Clock } from '@muster/core/runtime/clock';
 import { InvalidInputError, MusterError } from '@muster/core/runtime/errors';
+import { runPeriodically } from '@muster/core/runtime/periodic';
 import { compileGlob } from '@muster/core/text/glob';
 import { eventTypes } from '@muster/protocol/schemas/event';
 import type { EventBody, EventsEnd, EventsError, EventType } from '@muster/protocol/schemas/event';
@@ -164,10 +165,11 @@ class EventOutput {
 
   async #keepAlive(): Promise<void> {
     const { signal } = this.#closed;
-    while (!signal.aborted) {
-      await this.#options.clock.sleep(keepAliveMs, signal);
-      if (!signal.aborted && !this.#isBlocked) this.#res.write(this.#positionLine());
-    }
+    const { clock } = this.#options;
+    const period = { clock, everyMs: keepAliveMs, firstAfterMs: keepAliveMs, signal };
+    await runPeriodically(period, () => {
+      if (!this.#isBlocked) this.#res.write(this.#positionLine());
+    });
   }
 
   async #write(text: string): Promise<void> {

@@ -6,6 +6,7 @@ import { RequestError } from '@muster/control/common/errors';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { allProjects } from '@muster/core/model/access';
 import type { Clock } from '@muster/core/runtime/clock';
+import { runPeriodically } from '@muster/core/runtime/periodic';
 import type { JournalPosition, MergedJournalRequest } from '@muster/protocol/journal';
 import * as schemas from '@muster/protocol/schemas/journal-schemas';
 import { sendStream } from '../http/exchange.ts';
@@ -80,13 +81,11 @@ async function sendLines(
   exchange.signal.addEventListener('abort', end);
   // Lift Node's listener limit, because each machine's reader listens to this signal.
   setMaxListeners(0, ended.signal);
-  const showLife = async (): Promise<void> => {
-    while (!ended.signal.aborted) {
+  const showLife = (): Promise<void> =>
+    runPeriodically({ clock, everyMs: aliveEveryMs, signal: ended.signal }, () => {
       const isOpen = res.headersSent && !res.writableEnded && !res.writableNeedDrain;
       if (isOpen) res.write('{"type":"alive"}\n');
-      await clock.sleep(aliveEveryMs, ended.signal);
-    }
-  };
+    });
   const head = { status: 200, contentType: 'application/x-ndjson', follow: true };
   await Promise.all([showLife(), sendStream(exchange, open(ended.signal), head).finally(end)]);
 }

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { runPeriodically } from '@muster/core/runtime/periodic';
 import type {
   BuildCaller,
   BuildLine,
@@ -87,7 +88,8 @@ class DrivenBuilds {
     const { clock, units, access } = this.#context;
     const { name, generation, deployerOf } = build.caller;
     let hadLimits = false;
-    while (!build.endSignal.aborted) {
+    const period = { clock, everyMs: checkIntervalMs, signal: build.endSignal };
+    await runPeriodically(period, async () => {
       this.#cancelAbandoned();
       try {
         const identities = await access?.registry.follow();
@@ -99,8 +101,7 @@ class DrivenBuilds {
       } catch {
         // Without etcd the build stores nothing, and the next round looks again.
       }
-      await clock.sleep(checkIntervalMs, build.endSignal);
-    }
+    });
     this.#endedAt.set(build, clock.monotonic());
     this.#forgetEnded();
   }

@@ -1,6 +1,7 @@
 import type { Leader } from '@muster/core/model/cluster';
 import type { ClockSkew } from '@muster/core/model/machine';
 import type { ClockAndLog } from '@muster/core/runtime/log';
+import { runPeriodically } from '@muster/core/runtime/periodic';
 
 interface ClockWatchOptions extends ClockAndLog {
   /** The id of this machine. */
@@ -33,7 +34,7 @@ export async function watchClockSkew(
   let bootTime = clock.now() - clock.monotonic();
   let compareAt = -Infinity;
   let reported: ClockSkew | undefined;
-  while (!signal.aborted) {
+  await runPeriodically({ clock, everyMs: stepsEveryMs, signal }, async () => {
     const stepMs = clock.now() - clock.monotonic() - bootTime;
     bootTime += stepMs;
     const isSet = Math.abs(stepMs) > toleranceMs;
@@ -57,8 +58,7 @@ export async function watchClockSkew(
         reported = skew;
       }
     }
-    await clock.sleep(stepsEveryMs, signal);
-  }
+  });
 }
 
 interface Measured {

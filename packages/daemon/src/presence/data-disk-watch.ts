@@ -3,6 +3,7 @@ import { stat, statfs } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { LowDataDisk } from '@muster/core/model/machine';
 import type { ClockAndLog } from '@muster/core/runtime/log';
+import { runPeriodically } from '@muster/core/runtime/periodic';
 
 type Usage = Pick<StatsFs, 'bsize' | 'blocks' | 'bfree' | 'bavail' | 'files' | 'ffree'>;
 
@@ -28,15 +29,14 @@ export async function watchDataDisks(
 ): Promise<void> {
   const { clock, log, onChange } = options;
   let reported: readonly LowDataDisk[] = [];
-  while (!signal.aborted) {
+  await runPeriodically({ clock, everyMs, signal }, async () => {
     const disks = await findLowDisks(options);
     if (!isDeepStrictEqual(disks, reported) && !signal.aborted) {
       if (disks.length > 0) log.warn({ disks }, 'a disk with the data of units is nearly full');
       onChange(disks.length === 0 ? undefined : disks);
       reported = disks;
     }
-    await clock.sleep(everyMs, signal);
-  }
+  });
 }
 
 async function findLowDisks(options: DataDiskWatchOptions): Promise<LowDataDisk[]> {

@@ -3,6 +3,7 @@ import { access, rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '@muster/core/runtime/errors';
 import type { ClockAndLog } from '@muster/core/runtime/log';
+import { runPeriodically } from '@muster/core/runtime/periodic';
 import { CannotWriteError } from '@muster/systemd/files/replace-file';
 
 interface DiskWatchOptions extends ClockAndLog {
@@ -31,7 +32,7 @@ export async function watchDiskWritable(
   const { directories, clock, log, onProblem, onChecked, catchUp } = options;
   let found: readonly (string | null)[] = [];
   let reported = '';
-  while (!signal.aborted) {
+  await runPeriodically({ clock, everyMs, signal }, async () => {
     await catchUp().catch((err: unknown) => log.debug({ err }, 'a write has failed again'));
     const bytes = (i: number): number => probeBytes[found[i] ? 'afterProblem' : 'usual'];
     found = await Promise.all(directories.map((path, i) => writeProblem(path, bytes(i))));
@@ -43,8 +44,7 @@ export async function watchDiskWritable(
       reported = problem;
     }
     await onChecked();
-    await clock.sleep(everyMs, signal);
-  }
+  });
 }
 
 /** Whether a disk has less free space than this. False if that cannot be determined. */

@@ -7,6 +7,7 @@ import type { Systemd } from '@muster/core/interfaces/systemd';
 import type { Clock } from '@muster/core/runtime/clock';
 import { messageOf } from '@muster/core/runtime/errors';
 import type { Log } from '@muster/core/runtime/log';
+import { runPeriodically } from '@muster/core/runtime/periodic';
 import { isDown } from '@muster/core/status/activity';
 import type { Config } from '@muster/host/config/config-model';
 import { readMembership } from '@muster/host/config/membership';
@@ -94,11 +95,8 @@ async function keepExtending(
   status: { readonly text: string },
   signal: AbortSignal,
 ): Promise<void> {
-  for (;;) {
-    await clock.sleep(extendEveryMs, signal);
-    if (signal.aborted) return;
-    stopDeadline.extend(status.text);
-  }
+  const period = { clock, everyMs: extendEveryMs, firstAfterMs: extendEveryMs, signal };
+  await runPeriodically(period, () => stopDeadline.extend(status.text));
 }
 
 /**

@@ -12,6 +12,7 @@ import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/clust
 import type { Machine } from '@muster/core/model/machine';
 import { messageOf, tryOrNull } from '@muster/core/runtime/errors';
 import type { ClockAndLog } from '@muster/core/runtime/log';
+import { runPeriodically } from '@muster/core/runtime/periodic';
 import { runProgram } from '@muster/systemd/programs/run-program';
 import { dueBackupDuty } from './backup-duties.ts';
 import type { BackupDuty } from './backup-duties.ts';
@@ -50,7 +51,7 @@ export class BackupSupervisor {
     let seen: unknown;
     let nextPassAt = 0;
     let lastFailure: string | null = null;
-    while (!signal.aborted) {
+    await runPeriodically({ clock, everyMs: pollMs, signal }, async () => {
       const records = readBackupRecords();
       const faults = backupFaultsOf(records);
       if (!isDeepStrictEqual(faults, reported))
@@ -73,8 +74,7 @@ export class BackupSupervisor {
         }
         nextPassAt = clock.monotonic() + (isIdle && !hasChanged ? idleIntervalMs : busyIntervalMs);
       }
-      await clock.sleep(pollMs, signal);
-    }
+    });
   }
 
   /** @returns whether all backups of this machine are good and verified */

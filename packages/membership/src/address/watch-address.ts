@@ -1,4 +1,5 @@
 import type { ClockAndLog } from '@muster/core/runtime/log';
+import { runPeriodically } from '@muster/core/runtime/periodic';
 import type { Membership } from '@muster/host/config/membership';
 import {
   isOwnAddress,
@@ -21,15 +22,16 @@ const missesUntilLost = 5;
 /** Reports when the machine loses its address and when it gets it back, until the signal aborts. */
 export async function watchForAddressLoss(watch: AddressWatch, signal: AbortSignal): Promise<void> {
   const { address, clock, log, onChange, hasAddress = isOwnAddress } = watch;
-  for (let misses = 0; !signal.aborted; await clock.sleep(checkEveryMs, signal)) {
+  let misses = 0;
+  await runPeriodically({ clock, everyMs: checkEveryMs, signal }, async () => {
     const wasLost = misses >= missesUntilLost;
     misses = (await hasAddress(address)) ? 0 : misses + 1;
     const isLost = misses >= missesUntilLost;
-    if (isLost === wasLost) continue;
+    if (isLost === wasLost) return;
     if (isLost) log.error({ address }, lostAddressMessage(address));
     else log.info({ address }, 'this machine has its address again');
     await onChange(isLost);
-  }
+  });
 }
 
 /** Returns another address at which this machine's units can be reached after it lost its own. */

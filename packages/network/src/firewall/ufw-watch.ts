@@ -3,6 +3,7 @@ import { networkInterfaces } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '@muster/core/runtime/errors';
 import type { ClockAndLog } from '@muster/core/runtime/log';
+import { runPeriodically } from '@muster/core/runtime/periodic';
 import { readFileIfPresent } from '@muster/host/state-files/atomic-file';
 import { runProgram } from '@muster/systemd/programs/run-program';
 import { findNft, missingNft } from '../nftables/tables.ts';
@@ -41,7 +42,7 @@ export async function watchUfw(
     listed = { inputs, nextAt: isSame ? clock.monotonic() + relistMs : 0 };
     return findUfwDrops(await listRules(signal), bridges);
   };
-  while (!signal.aborted) {
+  await runPeriodically({ clock, everyMs, signal }, async () => {
     try {
       const report = await check();
       if (!isDeepStrictEqual(report, reported) && !signal.aborted) onChange(report);
@@ -51,8 +52,7 @@ export async function watchUfw(
         log.warn({ err }, 'cannot check the rules of ufw and iptables');
       failure = messageOf(err);
     }
-    await clock.sleep(everyMs, signal);
-  }
+  });
 }
 
 async function mayHaveRules(): Promise<boolean> {

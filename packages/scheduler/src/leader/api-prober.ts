@@ -3,6 +3,7 @@ import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { Machine } from '@muster/core/model/machine';
 import type { Reachability, ReachedMachine } from '@muster/core/model/reachability';
 import { isRestorePending } from '@muster/core/recovery/restore';
+import { runPeriodically } from '@muster/core/runtime/periodic';
 import { isProbedCanary } from '../reboots/canary-api.ts';
 import type { TermContext } from './scheduler-options.ts';
 
@@ -54,10 +55,9 @@ export class ApiProber {
   async run(): Promise<void> {
     const { probeApi, signal, clock, log } = this.#context;
     if (probeApi === undefined) return;
-    while (!signal.aborted) {
+    await runPeriodically({ clock, everyMs: roundMs, signal }, async () => {
       await this.#round().catch((err: unknown) => log.debug({ err }, 'cannot probe the machines'));
-      await clock.sleep(roundMs, signal);
-    }
+    });
   }
 
   async #round(): Promise<void> {

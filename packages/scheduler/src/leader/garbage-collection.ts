@@ -4,6 +4,7 @@ import { usedUnitFiles } from '@muster/core/projects/used-unit-files';
 import { isRestorePending } from '@muster/core/recovery/restore';
 import { compactionRemedy } from '@muster/core/recovery/servers';
 import type { ClockAndLog } from '@muster/core/runtime/log';
+import { runPeriodically } from '@muster/core/runtime/periodic';
 import { UnusedBundleTracker } from '../files/unused-bundles.ts';
 import type { TermContext } from './scheduler-options.ts';
 
@@ -60,16 +61,14 @@ export class GarbageCollector {
   /** Runs until the signal aborts. Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#options;
-    while (!signal.aborted) {
-      await clock.sleep(everyMs, signal);
-      if (signal.aborted) return;
+    await runPeriodically({ clock, everyMs, firstAfterMs: everyMs, signal }, async () => {
       try {
         await this.#sweep();
         await this.#compact();
       } catch (err) {
         log.warn({ err }, 'garbage collection failed, will try again');
       }
-    }
+    });
   }
 
   async #sweep(): Promise<void> {

@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { unquote } from '@muster/core/quadlet/stored-text';
 import { messageOf } from '@muster/core/runtime/errors';
 import type { ClockAndLog } from '@muster/core/runtime/log';
+import { runPeriodically } from '@muster/core/runtime/periodic';
 import { lastOption } from '@muster/core/unit-file/parser';
 import type { UnitFile } from '@muster/core/unit-file/parser';
 import { parseUnitName } from '@muster/core/unit-file/unit-name';
@@ -64,7 +65,7 @@ export class ContainerNetworks {
   /** Repairs the machine's rules for containers until the signal aborts. Never rejects. */
   async watch({ clock, log }: ClockAndLog, signal: AbortSignal): Promise<void> {
     let failure = '';
-    while (!signal.aborted) {
+    await runPeriodically({ clock, everyMs: repairEveryMs, signal }, async () => {
       try {
         const repairs = await this.#repair(signal);
         if (repairs !== '') log.info({ repairs }, 'repaired the network of the containers');
@@ -74,8 +75,7 @@ export class ContainerNetworks {
           log.warn({ err }, 'cannot repair the network of the containers');
         failure = messageOf(err);
       }
-      await clock.sleep(repairEveryMs, signal);
-    }
+    });
   }
 
   async #repair(signal: AbortSignal): Promise<string> {

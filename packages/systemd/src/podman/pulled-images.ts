@@ -4,6 +4,7 @@ import { neededImages } from '@muster/core/quadlet/images';
 import { isRestorePending } from '@muster/core/recovery/restore';
 import { Mutex } from '@muster/core/runtime/concurrency';
 import type { ClockAndLog } from '@muster/core/runtime/log';
+import { runPeriodically } from '@muster/core/runtime/periodic';
 import { tryParseUnitFile } from '@muster/core/unit-file/parser';
 import type { RunPodman } from './inspect-container.ts';
 
@@ -54,13 +55,12 @@ export class PulledImages {
   /** Removes unused images from time to time, until the signal aborts. Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#options;
-    await clock.sleep(firstPassMs, signal);
-    while (!signal.aborted) {
+    const period = { clock, everyMs: passEveryMs, firstAfterMs: firstPassMs, signal };
+    await runPeriodically(period, async () => {
       await this.#turns
         .run(() => this.#removeUnused(graceMs))
         .catch((err: unknown) => log.warn({ err }, 'cannot remove unused images now'));
-      await clock.sleep(passEveryMs, signal);
-    }
+    });
   }
 
   /** Removes the unused images without their grace period. */
