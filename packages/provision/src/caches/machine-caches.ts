@@ -1,5 +1,6 @@
 import { Mutex } from '@muster/core/runtime/concurrency';
 import type { ClockAndLog } from '@muster/core/runtime/log';
+import { runPeriodically } from '@muster/core/runtime/periodic';
 import { untilAborted } from '@muster/core/runtime/signals';
 import { actOnFolder, findCacheFolders, isEmptyFolder } from './cache-folders.ts';
 import type { CacheFolder, CacheRoots } from './cache-folders.ts';
@@ -37,6 +38,19 @@ const firstBuildMs = 60 * minuteMs;
 const maxShare = 0.2;
 /** With less free space, builder.sh does not build. */
 const builderReserveBytes = 512 * 1024 ** 2;
+
+/** When a chore is done, in rounds since musterd started. A round begins a minute after the last. */
+interface Schedule {
+  readonly firstRound: number;
+  readonly everyRounds: number;
+}
+
+const trimSchedule: Schedule = { firstRound: 10, everyRounds: 10 };
+const expiredImagesSchedule: Schedule = { firstRound: 10, everyRounds: 6 * 60 };
+
+function isScheduled({ firstRound, everyRounds }: Schedule, round: number): boolean {
+  return round >= firstRound && (round - firstRound) % everyRounds === 0;
+}
 
 /** Owns what this machine keeps only to save time. It never removes a cache that is in use. */
 export class MachineCaches {
@@ -92,17 +106,18 @@ export class MachineCaches {
 
   async #loop(signal: AbortSignal): Promise<void> {
     const { clock, log, removeImages } = this.#options;
-    for (let minute = 1; ; minute += 1) {
-      await clock.sleep(minuteMs, signal);
-      if (signal.aborted) return;
+    let round = 0;
+    const period = { clock, everyMs: minuteMs, firstAfterMs: minuteMs, signal };
+    await runPeriodically(period, async () => {
+      round += 1;
       // An outage of etcd is logged elsewhere.
       await this.#removeOrphans().catch((err: unknown) => {
         log.debug({ err }, 'cannot tell which caches have a project');
       });
       const failed = (err: unknown): void => log.warn({ err }, 'cannot trim the caches now');
-      if (minute % 10 === 0) await this.#trim().catch(failed);
-      if (minute % 360 === 10) await removeImages('expired').catch(failed);
-    }
+      if (isScheduled(trimSchedule, round)) await this.#trim().catch(failed);
+      if (isScheduled(expiredImagesSchedule, round)) await removeImages('expired').catch(failed);
+    });
   }
 
   /** It waits for etcd outside of `#turns`, so that an outage cannot hold up `free`. */
