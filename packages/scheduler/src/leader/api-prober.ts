@@ -1,3 +1,36 @@
+// A machine's lease proves only that it can connect to etcd. Whether others can connect to it is
+// another matter, which a firewall or an update can change. So the leader probes the API of each
+// other machine, and keeps the results in the record `reachability`. The problem `api-unreachable`
+// and the verdict on the canary of a package update follow from that record.
+//
+// A machine is in one of four states:
+//
+// - Never reached: it has no entry. It may be behind NAT, so its failed probes mean nothing. Its
+//   first answer makes it reachable.
+// - Reachable: it has an entry without `silentSince`, and is expected to answer. It is probed at
+//   the routine interval.
+// - Doubted: it is reachable, but its last probe has failed. It is due in each round, until it
+//   answers or the failures amount to a `confirmation`. Only the leader's memory has this state,
+//   except that a canary's entry gets `isSuspect`, so that its soak cannot end meanwhile.
+// - Silent: its entry has `silentSince`. It is probed at the routine interval again, and one answer
+//   makes it reachable.
+//
+// The leader itself is cut off in a round in which it asks several reachable machines, and no
+// machine at all answers. It then doubts all of them, and stores `cutOff` after a `confirmation`.
+//
+// These must always hold:
+//
+// - A fault of the leader is not blamed on the others, or it would fail a healthy canary. A round
+//   in which the leader is cut off therefore clears the failures of the machines that it has asked.
+//   To tell the two cases apart, a round without an answer also asks witnesses that are not due.
+//   With only one reachable machine there is no witness, and its failures count against it.
+// - A probe counts only for the boot in which it began. A reboot clears the failures, and a machine
+//   that is absent or away is not probed, so that a restart does not look like a closed port.
+// - A silence outlasts a reboot and a change of the leader, because neither opens a port. Without
+//   an answer it ends only if the machine leads, has no API, or is absent for `forgetMs`. A new
+//   leader counts failures from zero, which can delay a verdict but never hastens one.
+// - The record is written only when it changes, and holds no time of the last probe, so that a
+//   healthy cluster causes no writes. During the hold after a restore, nothing is probed or written.
 import { isDeepStrictEqual } from 'node:util';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { Machine } from '@muster/core/model/machine';
@@ -9,9 +42,10 @@ import type { TermContext } from './scheduler-options.ts';
 
 /** The pause between two rounds. A canary and a machine that has just failed are in each one. */
 const roundMs = 5_000;
-const usualMs = 30_000;
+/** The routine interval, at which a machine is probed while nothing is in doubt, is at least this. */
+const minRoutineIntervalMs = 30_000;
 /** In a large cluster, this keeps the leader at two probes a second. */
-const usualMsPerMachine = 500;
+const routineIntervalMsPerMachine = 500;
 const maxPerRound = 64;
 /** A silence is confirmed by this many failed probes in a row, over at least this time. */
 const confirmation = { probes: 3, ms: 30_000 };
@@ -26,10 +60,23 @@ interface Misses {
   readonly since: number;
 }
 
+/** What this leader knows about one boot of a machine. */
 interface Watch {
   readonly bootId: string;
-  probedAt: number;
+  /** When the last probe began, in boot-clock ms. Null before the first. */
+  probedAt: number | null;
   misses: Misses | null;
+}
+
+/** If more machines are due than a round takes, the lowest number goes first. */
+const priorities = { canary: 0, neverProbed: 1, other: 2 };
+
+interface QueuedProbe {
+  readonly id: string;
+  readonly watch: Watch;
+  readonly priority: number;
+  /** In boot-clock ms. It orders the probes of the same priority. */
+  readonly dueAt: number;
 }
 
 type Context = Pick<TermContext, 'leadership' | 'probeApi' | 'signal' | 'clock' | 'log'> & {
@@ -83,7 +130,7 @@ export class ApiProber {
       id !== leader?.machine && apiUrl !== null && awaySince === null;
     const watches = [...machines.values()].filter(isProbed).map(({ id, bootId }) => {
       const known = this.#watches.get(id);
-      const fresh = { bootId, probedAt: -Infinity, misses: null };
+      const fresh = { bootId, probedAt: null, misses: null };
       return [id, known?.bootId === bootId ? known : fresh] as const;
     });
     this.#watches = new Map(watches);
@@ -93,29 +140,39 @@ export class ApiProber {
     const { probeApi, clock, signal } = this.#context;
     this.#updateWatches(snapshot);
     const expected = expectedToAnswer(snapshot);
-    const pauseMs = Math.max(usualMs, this.#watches.size * usualMsPerMachine);
-    const dueAt = (id: string, { probedAt, misses }: Watch): number => {
-      const isDoubted = expected.has(id) && (misses !== null || this.#ownMisses !== null);
-      return isProbedCanary(snapshot, id)
-        ? 0
-        : Math.max(1, isDoubted ? probedAt : probedAt + pauseMs);
-    };
-    const queue = [...this.#watches]
-      .map(([id, watch]) => ({ id, watch, at: dueAt(id, watch) }))
-      .sort((a, b) => a.at - b.at);
+    const queue = this.#queue(snapshot, expected);
     const answers = new Map<string, boolean>();
-    const probe = async ({ id, watch }: (typeof queue)[number]): Promise<void> => {
+    const probe = async ({ id, watch }: QueuedProbe): Promise<void> => {
       watch.probedAt = clock.monotonic();
       const url = snapshot.machines.get(id)?.apiUrl ?? '';
       answers.set(id, (await probeApi?.(url, signal)) === true);
     };
-    const due = queue.filter(({ at }) => at <= Math.max(1, clock.monotonic()));
+    const due = queue.filter(({ dueAt }) => dueAt <= clock.monotonic());
     await Promise.all(due.slice(0, maxPerRound).map(probe));
     if ([...answers.values()].includes(true) || !due.some(({ id }) => expected.has(id)))
       return answers;
     const witnesses = queue.filter(({ id }) => expected.has(id) && !answers.has(id));
     await Promise.all(witnesses.slice(0, maxWitnesses).map(probe));
     return answers;
+  }
+
+  /** Returns the next probe of each watched machine, the most urgent first. */
+  #queue(snapshot: ClusterSnapshot, expected: ReadonlySet<string>): QueuedProbe[] {
+    const now = this.#context.clock.monotonic();
+    const routineMs = Math.max(
+      minRoutineIntervalMs,
+      this.#watches.size * routineIntervalMsPerMachine,
+    );
+    const probes = [...this.#watches].map(([id, watch]): QueuedProbe => {
+      const { probedAt, misses } = watch;
+      if (isProbedCanary(snapshot, id))
+        return { id, watch, priority: priorities.canary, dueAt: now };
+      if (probedAt === null) return { id, watch, priority: priorities.neverProbed, dueAt: now };
+      const isDoubted = expected.has(id) && (misses !== null || this.#ownMisses !== null);
+      const dueAt = isDoubted ? probedAt : probedAt + routineMs;
+      return { id, watch, priority: priorities.other, dueAt };
+    });
+    return probes.sort((a, b) => a.priority - b.priority || a.dueAt - b.dueAt);
   }
 
   /** Counts each failed probe against its machine, or against the leader if all have failed. */
