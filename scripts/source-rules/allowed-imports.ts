@@ -26,7 +26,7 @@ const io = 'fs* net http* child_process';
 export const allowedImports: Readonly<Record<string, AllowedImports>> = {
   // core is pure. Agent and scheduler act only through its interfaces, so that the simulation can
   // run them in memory.
-  core: { forbiddenBuiltins: `${io} timers*` },
+  core: { libraries: '@exodus/bytes/encoding-lite.js', forbiddenBuiltins: `${io} timers*` },
   agent: { packages: core, forbiddenBuiltins: io },
   scheduler: { packages: core, forbiddenBuiltins: io },
 
@@ -94,7 +94,7 @@ export const allowedImports: Readonly<Record<string, AllowedImports>> = {
   },
   'new-project': {
     packages: `${core} artifacts cli-base files/sources project-files`,
-    libraries: 'diff',
+    libraries: 'diff semver/* smol-toml yaml',
   },
   deploy: {
     packages: `${core} artifacts builds cli-base client files/sources new-project project-files
