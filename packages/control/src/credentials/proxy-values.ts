@@ -7,6 +7,7 @@ import { parsePasswordFile } from '@muster/core/routes/password-file';
 import { hostOfDirectives } from '@muster/core/routes/proxy-credentials';
 import { routePasswordCredentials } from '@muster/core/routes/route-settings';
 import { InvalidInputError } from '@muster/core/runtime/errors';
+import { decodeLeniently } from '@muster/core/text/decode-text';
 import { parseKeyAndCertChain } from './own-certificate.ts';
 
 type Content = Pick<CredentialWrite, 'value' | 'certificate'>;
@@ -69,9 +70,5 @@ function readDirectives(name: string, text: string): Content | string {
 
 /** Decodes text, including what Windows programs write: a byte order mark, UTF-16 and CRLF. */
 function textOf(value: Buffer): string {
-  const encoding = value[0] === 0xff && value[1] === 0xfe ? 'utf16le' : 'utf8';
-  return value
-    .toString(encoding)
-    .replace(/^\uFEFF/, '')
-    .replaceAll(/\r\n?/g, '\n');
+  return decodeLeniently(value).replaceAll(/\r\n?/g, '\n');
 }

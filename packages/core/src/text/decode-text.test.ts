@@ -18,35 +18,22 @@ test.each<[string, Buffer]>([
   expect(decodeLeniently(bytes)).toBe(text);
 });
 
-test.each<[string, Buffer, string]>([
-  [
-    'a code page',
-    Buffer.from('[Unit]\n\nDescription=Café\n', 'latin1'),
-    'line 3: the byte 0xE9 is not valid UTF-8, as in a file in Windows-1252 or another old code page: save the file as UTF-8',
-  ],
-  [
-    'one byte of a code page behind UTF-8',
-    Buffer.concat([Buffer.from('a=é\nb=é'), Buffer.from([0xfc])]),
-    'line 2: the byte 0xFC is not valid UTF-8, as in a file in Windows-1252 or another old code page: save the file as UTF-8',
-  ],
-  [
-    'a character cut at the end',
-    Buffer.from('é').subarray(0, 1),
-    'line 1: the byte 0xC3 is not valid UTF-8, as in a file in Windows-1252 or another old code page: save the file as UTF-8',
-  ],
-  [
-    'UTF-16 without a mark',
-    Buffer.from(text, 'utf16le'),
-    'line 1: it looks like UTF-16 without a byte-order mark: save the file as UTF-8',
-  ],
-  ['a NUL byte', Buffer.from('ab\nc\0'), 'line 2: it contains a NUL byte'],
-  [
-    'UTF-16 that was cut',
-    utf16('a\nb', { isBigEndian: false }).subarray(0, 7),
-    'line 2: it contains half a character of UTF-16: the file is damaged',
-  ],
-])('%s is refused, with the line number', (_, bytes, message) => {
-  expect(() => decodeText(bytes)).toThrow(message);
+test('a replacement character that the file really has is text', () => {
+  expect(decodeText(Buffer.from('a\uFFFD'))).toBe('a\uFFFD');
+});
+
+test.each<[string, Buffer, number]>([
+  ['a code page', Buffer.from('[Unit]\n\nDescription=Café\n', 'latin1'), 3],
+  ['one byte of a code page behind UTF-8', Buffer.from([...Buffer.from('a=é\nb=é'), 0xfc]), 2],
+  ['a character cut at the end', Buffer.from('é').subarray(0, 1), 1],
+  ['UTF-16 without a mark', Buffer.from(text, 'utf16le'), 1],
+  ['ASCII in UTF-16 without a mark', Buffer.from('a=b\n', 'utf16le'), 1],
+  ['a NUL byte', Buffer.from('ab\nc\0'), 2],
+  ['UTF-16 that was cut', utf16('a\nb', { isBigEndian: false }).subarray(0, 7), 2],
+])('%s is refused, with the line number', (_, bytes, line) => {
+  expect(() => decodeText(bytes)).toThrow(
+    `line ${line}: it is not text in UTF-8: save the file in that encoding`,
+  );
 });
 
 test('decodeLeniently accepts every code page', () => {

@@ -1,3 +1,5 @@
+import { decodeLeniently } from '../text/decode-text.ts';
+
 /** The first bytes of a file that is encrypted as a whole. */
 const fileMarks = {
   age: /^\s*(?:age-encryption\.org\/v1\s|-----BEGIN AGE ENCRYPTED FILE-----)/,
@@ -22,7 +24,7 @@ export function encryptionToolOf(
   content: Uint8Array,
   isUsed: (variable: string) => boolean = () => true,
 ): string | null {
-  const text = new TextDecoder().decode(content);
+  const text = decodeLeniently(content);
   const values = [...text.matchAll(assignment)]
     .filter(([, name = '']) => name !== 'sops_mac' && isUsed(name))
     .map(([, , value = '']) => value);

@@ -65,9 +65,13 @@ test.each<[string, Buffer, string]>([
   [
     'UTF-16 without a mark',
     Buffer.from('log:\n  level: info\n', 'utf16le'),
-    ':1: it looks like UTF-16 without a byte-order mark: save the file as UTF-8',
+    ':1: it is not text in UTF-8: save the file in that encoding',
   ],
-  ['a NUL byte', Buffer.from('log:\n  level: in\0fo\n'), ':2: it contains a NUL byte'],
+  [
+    'a NUL byte',
+    Buffer.from('log:\n  level: in\0fo\n'),
+    ':2: it is not text in UTF-8: save the file in that encoding',
+  ],
   [
     'a tab',
     Buffer.from('# a\tb\nlog:\n\tlevel: info\n'),
@@ -90,8 +94,7 @@ test('a value in a code page is named with its line, and is no reason not to sta
   const path = join(directory, 'musterd.yaml');
   const text = 'log:\n  level: warn\nmachine: { metadata: { place: Café } }\n';
   await writeFile(path, Buffer.from(text, 'latin1'));
-  const why =
-    'the byte 0xE9 is not valid UTF-8, as in a file in Windows-1252 or another old code page: save the file as UTF-8';
+  const why = 'it is not text in UTF-8: save the file in that encoding';
   const config = { log: { level: 'warn' }, machine: { metadata: { place: 'Caf\uFFFD' } } };
   await expect(load({ config: path })).resolves.toMatchObject({
     config,
@@ -104,7 +107,7 @@ test('a value in a code page is also reported in a file with old line ends', asy
   await writeFile(path, Buffer.from('# a\rmachine: { metadata: { place: Café } }\r', 'latin1'));
   await expect(load({ config: path })).resolves.toMatchObject({
     config: { machine: { metadata: { place: 'Caf\uFFFD' } } },
-    misread: expect.stringContaining('the byte 0xE9 is not valid UTF-8'),
+    misread: expect.stringContaining('it is not text in UTF-8'),
   });
 });
 

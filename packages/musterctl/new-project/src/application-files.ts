@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { messageOf } from '@muster/core/runtime/errors';
+import { decodeLeniently } from '@muster/core/text/decode-text';
 import { quoteWord } from '@muster/project-files/compose/unit-builder';
 import { describeFsError } from '@muster/project-files/disk/file-problem';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
@@ -88,7 +89,7 @@ export interface PackageJson {
 
 export function readIfPresent(path: string): string | null {
   try {
-    return readFileSync(path, 'utf8').replace(/^\uFEFF/, '');
+    return decodeLeniently(readFileSync(path));
   } catch (cause) {
     const { code, text } = describeFsError(cause);
     if (code === 'ENOENT') return null;

@@ -1,5 +1,6 @@
 import { posix } from 'node:path';
 import { messageOf, tryOrNull } from '@muster/core/runtime/errors';
+import { decodeLeniently } from '@muster/core/text/decode-text';
 import { escapeControls } from '@muster/core/text/printable';
 import type { FileSystemReader } from '@muster/project-files/directory/file-tree';
 import { hasNpmToken } from '@muster/files/sources/content-checks';
@@ -25,7 +26,7 @@ const maxFileBytes = 1024 * 1024;
 function folderReader(tree: FileSystemReader, folder: string): (name: string) => string | null {
   const names = new Set(tree.list(folder).map(({ name }) => name));
   return (name) =>
-    names.has(name) ? new TextDecoder().decode(tree.read(`${folder}/${name}`, maxFileBytes)) : null;
+    names.has(name) ? decodeLeniently(tree.read(`${folder}/${name}`, maxFileBytes)) : null;
 }
 
 function trimmedLines(text: string | null): string[] {

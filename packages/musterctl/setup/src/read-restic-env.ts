@@ -7,6 +7,7 @@ import {
   resticLocationOf,
 } from '@muster/core/data/restic-env';
 import { InvalidInputError } from '@muster/core/runtime/errors';
+import { decodeLeniently } from '@muster/core/text/decode-text';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { readSecret } from '@muster/cli-base/args/read-secret';
 
@@ -30,7 +31,7 @@ const mayBeInFiles = ['RESTIC_REPOSITORY', 'RESTIC_PASSWORD', 'SFTP_KEY'];
 export async function readResticEnv(file: string): Promise<ResticEnv> {
   try {
     const content = await readSecret('the backup storage', file);
-    const variables = { ...parseResticEnv(content.toString()) };
+    const variables = { ...parseResticEnv(decodeLeniently(content)) };
     for (const name of mayBeInFiles) {
       const path = variables[`${name}_FILE`]?.replace(/^~(?=\/)/, homedir);
       if (path === undefined) continue;

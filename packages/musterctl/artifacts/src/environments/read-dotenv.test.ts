@@ -34,6 +34,11 @@ test.each([
   expect(refusal?.problem).not.toContain('sword');
 });
 
+test('UTF-16 with a byte-order mark is read, as PowerShell writes it', () => {
+  const { variables } = readDotenv(Buffer.from('\ufeffA=ü\r\n', 'utf16le'));
+  expect(variables).toEqual(new Map([['A', 'ü']]));
+});
+
 test('a value that Linux would not pass on is refused', () => {
   expect(readDotenv(Buffer.from(`A="${'a'.repeat(1_000_000)}"`)).refusal?.problem).toContain(
     '128 KiB',

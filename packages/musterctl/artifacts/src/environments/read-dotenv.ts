@@ -1,5 +1,6 @@
-import { isUtf8 } from 'node:buffer';
 import { variableProblem } from '@muster/core/projects/project-variables';
+import { TextEncodingError } from '@muster/core/runtime/errors';
+import { decodeText } from '@muster/core/text/decode-text';
 
 /*
  * This reader gives the values of the dotenv package, but refuses the lines of which dotenv
@@ -27,15 +28,14 @@ const quotedValue = /^(['"`])((?:\\\1|(?!\1)[^])*)\1[^\S\n]*(?:#.*)?[\n\u2028\u2
 
 export function readDotenv(content: Buffer): Dotenv {
   const found: Dotenv = { variables: new Map(), warnings: [] };
-  const lines = content.toString('latin1').split(/\r\n?|\n/);
-  const broken = lines.findIndex(
-    (line) => line.includes('\0') || !isUtf8(Buffer.from(line, 'latin1')),
-  );
-  if (broken >= 0) {
+  let rest: string;
+  try {
+    rest = `${decodeText(content).replace(/\r\n?/g, '\n')}\n`;
+  } catch (error) {
+    if (!(error instanceof TextEncodingError)) throw error;
     const problem = 'is not text in UTF-8: save the file in that encoding';
-    return { ...found, refusal: { line: broken + 1, problem } };
+    return { ...found, refusal: { line: error.line, problem } };
   }
-  let rest = `${content.toString().replace(/\r\n?/g, '\n')}\n`;
   for (let line = 1; rest !== '';) {
     let length = blankOrComment.exec(rest)?.[0].length;
     if (length === undefined) {

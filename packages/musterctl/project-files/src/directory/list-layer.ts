@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { quadletTypeOf, unsupportedQuadletReason } from '@muster/core/quadlet/file-names';
 import { tryOrNull } from '@muster/core/runtime/errors';
 import { describeFsError } from '@muster/core/runtime/file-problem';
+import { decodeLeniently } from '@muster/core/text/decode-text';
 import { isUnitType, templateOf } from '@muster/core/unit-file/unit-name';
 import { maxFileBytes } from '../disk/read-file.ts';
 import {
@@ -132,11 +133,8 @@ function isOfOtherProgram({ name, type, path }: Entry, { tree }: DirectoryReadCo
     return false;
   if (type !== 'file' || name.endsWith('.container')) return type === 'directory';
   try {
-    // NUL bytes are stripped, so that a section header is also recognized in UTF-16.
-    const text = Buffer.from(tree.read(path, maxFileBytes))
-      .toString()
-      .replace(/[\uFEFF\uFFFD]/g, '')
-      .replaceAll('\0', '');
+    // A unit in a wrong encoding has to be recognized too, so that it is refused and not skipped.
+    const text = decodeLeniently(tree.read(path, maxFileBytes)).replace(/[\0\uFEFF\uFFFD]/g, '');
     return /^[^\s#;]/m.test(text) && !/^[ \t]*\[[A-Z]/m.test(text);
   } catch (error) {
     // An I/O error may hide a real unit, whereas a file over the size limit is not one.

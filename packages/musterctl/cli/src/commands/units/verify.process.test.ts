@@ -132,7 +132,7 @@ test('other encodings are read or reported with a line', async () => {
   );
   expect(await verify('old.service', 'small.service')).toEqual({
     status: 1,
-    out: `old.service:2: the byte 0xE9 is not valid UTF-8, as in a file in Windows-1252 or another old code page: save the file as UTF-8
+    out: `old.service:2: it is not text in UTF-8: save the file in that encoding
 small.service:4: section [X-fleet] has no effect: [X-Fleet] may be meant
 `,
     err: 'error: problems in 2 of 2 unit files\n',
@@ -146,7 +146,7 @@ small.service:4: section [X-fleet] has no effect: [X-Fleet] may be meant
   expect(await cli().musterctl('start', 'web.service.txt')).toEqual(misnamed);
   const refused = await cli().musterctl('submit', 'old.service');
   expect(refused).toMatchObject({ status: 2, out: '' });
-  expect(refused.err).toMatch(/^error: old\.service:2: the byte 0xE9 is not valid UTF-8/);
+  expect(refused.err).toMatch(/^error: old\.service:2: it is not text in UTF-8/);
   expect(await cli().musterctl('submit', 'loud.SERVICE')).toMatchObject({ status: 0 });
   expect((await cli().musterctl('cat', 'loud.SERVICE')).out).toContain('Description=Café\n');
 });
