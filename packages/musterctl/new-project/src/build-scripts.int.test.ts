@@ -188,6 +188,37 @@ test('a member is built after its sibling, which never comes from the registry',
   await expect(build(workspace('^2.0.0'))).rejects.toThrow('the workspace has 1.0.0');
 });
 
+/** Returns packages whose builds leave a file. They need nothing from the registry. */
+const packagesIn = (...folders: string[]): Files =>
+  Object.fromEntries(
+    folders.map((folder) => [
+      `${folder}/package.json`,
+      manifest({ name: folder.replace('/', '-'), scripts: { build: 'touch built' } }),
+    ]),
+  );
+const builtFolders = () => sh('find * -name built | sort | xargs -r dirname | xargs', 'work');
+
+test('the patterns of a workspace are read as npm reads them', async () => {
+  const workspaces = ['a/[a-z]*', './b/???/', 'c/@(in|on)', 'd/!(out)', '!e/**', 'e/in', 'f/{in'];
+  await build({
+    'package.json': manifest({ workspaces: [...workspaces, '!a/out'] }),
+    ...packagesIn('a/in', 'a/out', 'b/one', 'c/in', 'd/in', 'd/out', 'e/in', 'f/in'),
+  });
+  expect(await builtFolders()).toBe('a/in b/one c/in d/in e/in');
+});
+
+test('pnpm-workspace.yaml is read as pnpm reads it, or the build fails', async () => {
+  await build({
+    'package.json': manifest({ packageManager: 'pnpm@10.14.0' }),
+    'pnpm-workspace.yaml': '{ all: &all ["a/[i]*"], "packages": *all }',
+    ...packagesIn('a/in', 'a/out'),
+  });
+  expect(await builtFolders()).toBe('a/in');
+
+  const broken = { 'pnpm-workspace.yaml': 'packages: [a/*' };
+  await expect(build(broken)).rejects.toThrow('pnpm cannot list the members');
+});
+
 test("pnpm's lock file may link a sibling whose range says otherwise", async () => {
   const files = {
     'package.json': manifest({ packageManager: 'pnpm@10.14.0' }),

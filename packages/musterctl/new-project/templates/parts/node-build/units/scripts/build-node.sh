@@ -26,6 +26,7 @@ unset NODE_OPTIONS
 # project FUNCTION ARGUMENT...: prints the result of a function below, one line for each item.
 project() {
   node - "$@" <<'JS'
+const { spawnSync } = require('child_process');
 const crypto = require('crypto');
 const fs = require('fs');
 const path = require('path');
@@ -80,25 +81,37 @@ function ownPackages(folder = '.') {
   return fs.existsSync(`${folder}/package.json`) ? [folder, ...below] : below;
 }
 
+// The pinned npm brings a minimatch that runs on the project's Node.js, however old that is.
 function matches(folder, pattern) {
-  const parts = { '**/': '(?:.*/)?', '**': '.*', '*': '[^/]*', '{': '(?:', ',': '|', '}': ')' };
-  const source = path
-    .join(pattern.replace(/^!/, ''), '/')
-    .replace(/\*\*\/?|[^\w/]/g, (part) => parts[part] ?? `\\${part}`);
-  return new RegExp(`^${source}$`).test(`${folder}/`);
+  const { Minimatch } = require(`${process.env.NPM_HOME}/node_modules/minimatch`);
+  const manifestIn = (each) => path.join('.', each, 'package.json');
+  const options = { windowsPathsNoEscape: true, nonegate: true, nocomment: true };
+  return new Minimatch(manifestIn(pattern.replace(/^!/, '')), options).match(manifestIn(folder));
 }
 
-function members() {
-  const { workspaces = [] } = manifestOf('.');
-  const yaml = read('pnpm-workspace.yaml').replace(/(?:^|[ \t])#.*/gm, '');
-  const list = /^packages:(.*(?:\r?\n(?:[ -].*)?)*)/m.exec(yaml)?.[1] ?? '';
-  const patterns = [
-    ...(Array.isArray(workspaces) ? workspaces : (workspaces.packages ?? [])),
-    ...(list.match(/(?:\{.*?\}|[^\s'",[\]])+/g) ?? []).filter((word) => word !== '-'),
-  ];
+// Returns absolute paths. npm has no parser of YAML, so pnpm itself reads its file.
+function membersOfPnpm() {
+  if (!fs.existsSync('pnpm-workspace.yaml')) return [];
+  const options = ['list', '--recursive', '--depth=-1', '--parseable'];
+  const { status, stdout, stderr, error } = spawnSync('pnpm', options, { encoding: 'utf8' });
+  if (status !== 0)
+    fail(`${error ?? stdout + stderr}\npnpm cannot list the members of the workspace. Correct pnpm-workspace.yaml, or what pnpm names above.`);
+  return stdout.split('\n');
+}
+
+function members(manager) {
+  const { workspaces } = manifestOf('.');
+  const isExclusion = (pattern) => pattern.startsWith('!');
+  const declared = [workspaces?.packages ?? workspaces].flat().filter((each) => typeof each === 'string');
+  // For npm, an exclusion is void if it matches a later pattern, as "!old/*" does "old/api".
+  const patterns = declared.filter(
+    (pattern, index) => !isExclusion(pattern) || !declared.slice(index).some((later) => !isExclusion(later) && matches(later, pattern)),
+  );
+  const ofPnpm = manager === 'pnpm' ? membersOfPnpm() : [];
   return ownPackages().filter((folder) => {
     const matching = patterns.filter((pattern) => matches(folder, pattern));
-    return folder !== '.' && matching.length > 0 && !matching.some((each) => each.startsWith('!'));
+    const isDeclared = matching.length > 0 && !matching.some(isExclusion);
+    return folder !== '.' && (isDeclared || ofPnpm.includes(path.resolve(folder)));
   });
 }
 
@@ -191,7 +204,7 @@ function checkSiblings(manager) {
   const lock = read(lockFileOf(manager));
   // With a lock file, pnpm resolves nothing, and an override may have replaced the range.
   if (manager === 'pnpm' && lock !== '') return;
-  const folders = members();
+  const folders = members(manager);
   const siblings = new Map(folders.map(manifestOf).map((each) => [each.name, each.version]));
   // A lock file may say that the published package is meant.
   const isPublished = (name) => new RegExp(`[/"' ]${name}(?:/-/|@(?:npm:)?\\d)`).test(lock);
@@ -229,11 +242,11 @@ function checkLocalArchives(manager) {
 }
 
 // Returns the folders in which to run the script "build", each after those that it needs.
-function buildOrder(member) {
+function buildOrder(manager, member) {
   const hasBuild = (folder) => Boolean(manifestOf(folder).scripts?.build);
   if (member === '.' && hasBuild('.')) return ['.'];
 
-  const folders = new Map(members().map((folder) => [manifestOf(folder).name ?? folder, folder]));
+  const folders = new Map(members(manager).map((folder) => [manifestOf(folder).name ?? folder, folder]));
   const seen = new Set();
   const visit = (folder) => {
     if (folder === undefined || seen.has(folder)) return [];
@@ -447,9 +460,9 @@ run_install() {
 # Installs afresh, and keeps the result under the key $1 if no script could make the next one differ.
 install_dependencies() {
   local lock_file script
+  lock_file=$(project lockFileOf "$manager")
   project checkSiblings "$manager"
   project checkLocalArchives "$manager"
-  lock_file=$(project lockFileOf "$manager")
   if [[ -z $lock_file ]]; then
     echo 'There is no lock file, so the newest versions are installed. Commit one to get those that you have tested.'
   fi
@@ -480,7 +493,7 @@ reuse_dependencies() {
 
 run_builds() {
   local order folders folder
-  order=$(project buildOrder "$member")
+  order=$(project buildOrder "$manager" "$member")
   mapfile -t folders < <(printf %s "$order")
   for folder in "${folders[@]}"; do
     if [[ $folder != . ]]; then echo "Building $folder"; fi
