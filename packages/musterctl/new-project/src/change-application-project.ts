@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
+import satisfies from 'semver/functions/satisfies.js';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import type { Terminal } from '@muster/cli-base/output/terminal';
@@ -13,7 +14,7 @@ import { assertNoLateVariables, checkAddedDatabases } from './added-databases.ts
 import { changeOfGitAttributes, planFileChanges, writeFileChanges } from './file-changes.ts';
 import { findWebUnit, inferRecord, inferRequest, numberedStem } from './infer-record.ts';
 import { linesOf } from './merge-lines.ts';
-import { findPinnedPackages, nodeVersionOf, replacePin, versionNumbers } from './node-pin.ts';
+import { findPinnedPackages, nodeVersionOf, replacePin } from './node-pin.ts';
 import {
   formatRecord,
   readRecord,
@@ -25,7 +26,6 @@ import type { ProjectRecord } from './project-record.ts';
 import { setupNotes } from './setup-notes.ts';
 import { databaseNames, fillStackTemplate } from './stack-templates.ts';
 import type { TemplateRequest, TemplateValues } from './stack-templates.ts';
-import { isInVersionRange } from './version-range.ts';
 
 type Additions = Pick<
   ApplicationRequest,
@@ -109,7 +109,7 @@ export async function updateApplicationProject(
   // The download can fail, so what is done is printed first.
   if (lines.length > 0) terminal.print([...lines, ''].join('\n'));
   const wanted = isNodeChanged ? readWantedNode()?.range : undefined;
-  const fits = wanted === undefined || isInVersionRange(versionNumbers(pinned ?? ''), wanted);
+  const fits = wanted === undefined || satisfies(pinned ?? '', wanted);
   const pinLines = await updateNodePin(node ?? (fits ? undefined : wanted), terminal);
   recordCurrentInputs();
   return pinLines;
@@ -342,7 +342,7 @@ function otherNodeNotes(): string[] {
   const pinned = readPinnedNode();
   const wanted = pinned === undefined ? undefined : readWantedNode()?.range;
   if (pinned === undefined || wanted === undefined) return [];
-  if (isInVersionRange(versionNumbers(pinned), wanted)) return [];
+  if (satisfies(pinned, wanted)) return [];
   return [
     `The application asks for Node.js ${wanted}, but the units have had ${pinned}. "musterctl new --update --node VERSION" changes that.`,
   ];

@@ -1,5 +1,7 @@
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { posix } from 'node:path';
+import satisfies from 'semver/functions/satisfies.js';
+import validRange from 'semver/ranges/valid.js';
 import { describeFsError } from '@muster/project-files/disk/file-problem';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { Terminal } from '@muster/cli-base/output/terminal';
@@ -12,10 +14,9 @@ import {
   knownNodePin,
   nodeVersionOf,
   replacePin,
-  versionNumbers,
 } from './node-pin.ts';
 import type { NodePin } from './node-pin.ts';
-import { isInVersionRange } from './version-range.ts';
+import { fieldOf, readToml, stringsOf } from './parse-files.ts';
 import { findWorkspace } from './workspace.ts';
 
 interface WantedNode {
@@ -39,13 +40,20 @@ const aliases = new Map([
   ['latest', '26'],
 ]);
 
-const readMise = (text: string) => /^node(?:js)? *=[^"'\n]*["']([^"']+)/m.exec(text)?.[1];
+const readLines = (path: string): string => readIfPresent(path)?.replace(/#.*/g, '') ?? '';
 
-/** The files of version managers, in the order of preference, each with a reader of its text. */
-const versionFiles: [file: string, read: (text: string) => string | undefined][] = [
-  ['.nvmrc', (text) => text],
-  ['.node-version', (text) => text],
-  ['.tool-versions', (text) => /^node(?:js)?[ \t]+(\S+)/m.exec(text)?.[1]],
+/** A tool of mise has a version, a table with one, or a list of these whose first is the default. */
+function readMise(path: string): string | undefined {
+  const tools = fieldOf(readToml(path), 'tools');
+  const [node] = [fieldOf(tools, 'node') ?? fieldOf(tools, 'nodejs')].flat();
+  return stringsOf(fieldOf(node, 'version') ?? node)[0];
+}
+
+/** The files of version managers, in the order of preference, each with its reader. */
+const versionFiles: [file: string, read: (path: string) => string | undefined][] = [
+  ['.nvmrc', readLines],
+  ['.node-version', readLines],
+  ['.tool-versions', (path) => /^node(?:js)?[ \t]+(\S+)/m.exec(readLines(path))?.[1]],
   ['mise.toml', readMise],
   ['.mise.toml', readMise],
 ];
@@ -70,22 +78,18 @@ export function readWantedNode(): WantedNode | null {
   const folders = [...new Set(['.', findWorkspace()?.top ?? '.'])];
   for (const [file, read] of versionFiles) {
     for (const origin of folders.map((folder) => posix.join(folder, file))) {
-      const content = readIfPresent(origin)?.replace(/#.*/g, '') ?? '';
-      const text = read(content)?.trim().toLowerCase();
+      const text = read(origin)?.trim().toLowerCase();
       if (text) return { range: parseNodeVersion(text) ?? aliases.get(text) ?? text, origin };
     }
   }
   for (const read of manifestFields) {
     for (const folder of folders) {
       const range = read(readPackageJson(folder));
-      if (typeof range === 'string') return { range, origin: posix.join(folder, 'package.json') };
+      if (typeof range !== 'string') continue;
+      return { range: aliases.get(range) ?? range, origin: posix.join(folder, 'package.json') };
     }
   }
   return null;
-}
-
-function fieldOf(value: unknown, name: string): unknown {
-  return typeof value === 'object' && value !== null ? Reflect.get(value, name) : undefined;
 }
 
 /**
@@ -99,7 +103,8 @@ export async function chooseNodePin(
   const wanted = option === undefined ? readWantedNode() : { range: option, origin: '--node' };
   const { range = '*', origin } = wanted ?? {};
   const isOfVersionFile = versionFiles.some(([file]) => origin?.endsWith(file));
-  if (isOfVersionFile && range !== '*' && parseNodeVersion(range) === null) {
+  const understood = isOfVersionFile && range !== '*' ? parseNodeVersion(range) : validRange(range);
+  if (understood === null) {
     throw new CommandFailedError(
       `${origin} has ${JSON.stringify(range)}, which is no version of Node.js: give one with --node`,
     );
@@ -160,7 +165,7 @@ export async function updateNodePin(
 function versionWarnings(version: string): string[] {
   const warnings: string[] = [];
   const wanted = readWantedNode();
-  if (wanted && !isInVersionRange(versionNumbers(version), wanted.range))
+  if (wanted && !satisfies(version, wanted.range))
     warnings.push(`Warning: ${wanted.origin} asks for Node.js ${wanted.range}, not ${version}.`);
   if (isPastEndOfLife(version)) {
     warnings.push(

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import satisfies from 'semver/functions/satisfies.js';
 import { tryOrNull } from '@muster/core/runtime/errors';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { download } from '@muster/artifacts/files/download';
@@ -6,9 +7,8 @@ import { FileSourceError } from '@muster/artifacts/files/local-bundle';
 import { SpoolFile } from '@muster/files/sources/spool';
 import { TransferProgress } from '@muster/cli-base/output/transfer-progress';
 import type { Terminal } from '@muster/cli-base/output/terminal';
-import { knownNpmFor, nodePackages, npmRegistry, tarballUrl, versionNumbers } from './node-pin.ts';
+import { knownNpmFor, nodePackages, npmRegistry, tarballUrl } from './node-pin.ts';
 import type { NodePin, PinnedPackage } from './node-pin.ts';
-import { isInVersionRange } from './version-range.ts';
 
 /** The npm registry's list of the versions of a package. */
 type Releases = Readonly<Record<string, { readonly dist?: { readonly integrity?: string } }>>;
@@ -60,7 +60,7 @@ function versionsInAll(lists: readonly Releases[], range: string): string[] {
   return Object.keys(lists[0] ?? {})
     .filter((version) => /^\d+\.\d+\.\d+$/.test(version))
     .filter((version) => lists.every((list) => version in list))
-    .filter((version) => isInVersionRange(versionNumbers(version), range))
+    .filter((version) => satisfies(version, range))
     .toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true }));
 }
 

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { posix } from 'node:path';
 import { readIfPresent } from './application-files.ts';
-import { readTomlTable } from './python-requirements.ts';
+import { fieldOf, readToml, stringsOf } from './parse-files.ts';
 import type { SourceFile } from './source-files.ts';
 
 /** The object that a server of WSGI or ASGI runs. */
@@ -57,9 +57,9 @@ export function findPythonApplication(
 }
 
 function configuredApplication(): (string | undefined)[] {
-  const fastApi = readTomlTable('pyproject.toml', 'tool.fastapi');
+  const fastApi = fieldOf(readToml('pyproject.toml'), 'tool', 'fastapi', 'entrypoint');
   const [, path, name] =
-    /^entrypoint\s*=\s*["']([\w.]+):(\w+)/m.exec(fastApi) ??
+    /^([\w.]+):(\w+)/.exec(stringsOf(fastApi)[0] ?? '') ??
     /^(?:export )?FLASK_APP\s*=\s*["']?([\w./-]+)(?::(\w+))?/m.exec(
       readIfPresent('.flaskenv') ?? '',
     ) ??

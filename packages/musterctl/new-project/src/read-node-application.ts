@@ -1,3 +1,4 @@
+import satisfies from 'semver/functions/satisfies.js';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { fillAngularPaths } from './angular-paths.ts';
 import {
@@ -13,9 +14,8 @@ import { findNodeFramework } from './find-framework.ts';
 import { findFixedPort } from './fixed-port.ts';
 import { readNodeBuild } from './read-node-build.ts';
 import { chooseStartCommand, mainFileCommand, programsOf } from './start-command.ts';
-import { isInVersionRange } from './version-range.ts';
 
-const nodeOfDebian13 = [20, 19, 2];
+const nodeOfDebian13 = '20.19.2';
 const runsEachMember =
   /^(?:npm|pnpm|yarn)\b.* (?:--parallel|--recursive|-r|--workspaces|-ws|workspaces)(?: |$)/;
 
@@ -130,9 +130,9 @@ function debianWarnings({ devDependencies }: PackageJson, commands: readonly str
   });
 
   const wanted = readWantedNode();
-  if (wanted && !isInVersionRange(nodeOfDebian13, wanted.range)) {
+  if (wanted && !satisfies(nodeOfDebian13, wanted.range)) {
     warnings.unshift(
-      `${wanted.origin} asks for Node.js ${JSON.stringify(wanted.range)}, but Debian 13 has ${nodeOfDebian13.join('.')}. Test with that version, or leave out --no-build, so that the units bring their own.`,
+      `${wanted.origin} asks for Node.js ${JSON.stringify(wanted.range)}, but Debian 13 has ${nodeOfDebian13}. Test with that version, or leave out --no-build, so that the units bring their own.`,
     );
   }
   return warnings;

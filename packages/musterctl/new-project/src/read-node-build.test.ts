@@ -37,6 +37,18 @@ test.each<[Sources, boolean]>([
   [{ 'pnpm-workspace.yaml': "packages:\r\n# all\r\n- 'apps/*'\r\nother: 1\r\n" }, true],
   [{ 'pnpm-workspace.yaml': 'packages: [libs/*, "**/api"]' }, true],
   [{ 'pnpm-workspace.yaml': 'packages:\n  - libs/*\nother:\n  - apps/*\n' }, false],
+  [{ 'pnpm-workspace.yaml': '"packages":\n  - apps/*\n' }, true],
+  [{ 'pnpm-workspace.yaml': '{ all: &all [apps/*], packages: *all }' }, true],
+  [{ 'pnpm-workspace.yaml': '# no settings\n' }, false],
+  [{ 'package.json': { workspaces: ['apps/[a-z]*'] } }, true],
+  [{ 'package.json': { workspaces: ['apps/???'] } }, true],
+  [{ 'package.json': { workspaces: ['apps/@(api|lib)'] } }, true],
+  [{ 'package.json': { workspaces: ['apps/!(old)'] } }, true],
+  [{ 'package.json': { workspaces: ['/apps/api/**'] } }, true],
+  [{ 'package.json': { workspaces: ['apps/{api,web'] } }, false],
+  [{ 'package.json': { workspaces: ['*/*', '!apps/**', 'apps/api'] } }, true],
+  [{ 'package.json': { workspaces: ['!apps/api', 'apps/*'] } }, false],
+  [{ 'pnpm-workspace.yaml': 'packages: ["!apps/**", apps/api]' }, false],
   [{ 'package.json': { workspaces: ['apps/*', '!apps/api'] } }, false],
   [{ 'package.json': { workspaces: ['apps/*'] }, 'apps/api/.git': '' }, false],
 ])('with %j, apps/api is a member: %s', async (files, isMember) => {
@@ -67,6 +79,9 @@ test.each([
 test.each<[Sources, string]>([
   [{ 'deno.lock': '' }, 'cannot read deno.lock'],
   [{ 'package.json': { packageManager: 'other@1.0.0' } }, 'asks for "other@1.0.0"'],
+  [{ 'pnpm-workspace.yaml': 'packages: [apps/*' }, 'pnpm-workspace.yaml is not valid YAML: '],
+  [{ 'mise.toml': '[tools]\nnode = "22' }, 'mise.toml is not valid TOML in line 2: '],
+  [{ 'package.json': { engines: { node: 'newest' } } }, 'give one with --node'],
 ])('%j is refused', async (files, message) => {
   enter('.', files);
   await expect(valuesFor()).rejects.toThrow(message);
@@ -77,6 +92,9 @@ test.each<[Sources, string, string]>([
   [{ '.nvmrc': '20', 'apps/api/.nvmrc': '22' }, '22', '.nvmrc'],
   [{ '.tool-versions': 'ruby 3.3.0\nnodejs 22.1.0 # LTS' }, '22.1.0', '../../.tool-versions'],
   [{ 'apps/api/mise.toml': '[tools]\nnode = { version = "22" }' }, '22', 'mise.toml'],
+  [{ 'mise.toml': 'tools."node" = ["22", "20"] # both' }, '22', '../../mise.toml'],
+  [{ 'mise.toml': '[env]\nnode = "a"\n[tools.node]\nversion = "22"' }, '22', '../../mise.toml'],
+  [{ 'package.json': { engines: { node: 'latest' } } }, '26', '../../package.json'],
   [
     { 'package.json': { volta: { node: '20.1.0' }, engines: { node: '*' } } },
     '20.1.0',

@@ -34,6 +34,11 @@ describe('the packages of a Python application', () => {
     { 'requirements.txt': '-r deps/a.txt', 'deps/a.txt': '-r a.txt\nFlask>=3\nFlask_Login' },
     { 'pyproject.toml': `[project]\ndependencies = [\n "flask[a]", # "b"]\n 'flask-login',\n]\n` },
     { 'pyproject.toml': '[tool.poetry.dependencies]\nFlask = "3"\nflask_login = "1"\n[a]\nb = 1' },
+    { 'pyproject.toml': 'project.dependencies = ["flask", """flask-login"""]' },
+    {
+      'pyproject.toml':
+        '[ tool.poetry ]\ndependencies.flask = "3"\n[tool.poetry.dependencies.flask-login]\nversion = "1"',
+    },
     {
       'pyproject.toml': '[tool.ruff]\n',
       Pipfile: '[packages]\r\nflask = "*"\r\nflask-login = "*"',
@@ -41,6 +46,11 @@ describe('the packages of a Python application', () => {
   ])('are read from %j', (files) => {
     writeFiles(root, files);
     expect(readPythonPackages()?.names).toEqual(['flask', 'flask-login']);
+  });
+
+  test('are not guessed from a file that is not valid', () => {
+    writeFiles(root, { 'pyproject.toml': '[project]\ndependencies = ["flask" "rq"]' });
+    expect(readPythonPackages).toThrow('pyproject.toml is not valid TOML in line 2: ');
   });
 
   test('are read from UTF-16', () => {

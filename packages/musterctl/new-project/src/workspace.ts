@@ -1,7 +1,8 @@
 import { existsSync } from 'node:fs';
 import { dirname, join, posix, relative, resolve, sep } from 'node:path';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
-import { readIfPresent, readPackageJson } from './application-files.ts';
+import { readPackageJson } from './application-files.ts';
+import { fieldOf, readYaml, stringsOf } from './parse-files.ts';
 
 /** A workspace of npm, pnpm, Yarn or Bun. */
 export interface Workspace {
@@ -30,30 +31,23 @@ export function findWorkspace(): Workspace | null {
   return readMemberPatterns('.') === null ? null : { top: '.', member: '' };
 }
 
-/** Returns null if the folder is not the root of a workspace. build-node.sh reads the same. */
+/** Returns null if the folder is not the root of a workspace. build-node.sh finds the same members. */
 function readMemberPatterns(folder: string): string[] | null {
-  const yaml = readIfPresent(join(folder, 'pnpm-workspace.yaml'))?.replace(/(?:^|[ \t])#.*/gm, '');
+  const ofPnpm = readYaml(join(folder, 'pnpm-workspace.yaml'));
   const { workspaces } = readPackageJson(folder);
-  if (yaml === undefined && !workspaces) return null;
+  if (ofPnpm === undefined && !workspaces) return null;
 
-  const list = /^packages:(.*(?:\r?\n(?:[ -].*)?)*)/m.exec(yaml ?? '')?.[1] ?? '';
-  const ofPnpm = list.match(/(?:\{.*?\}|[^\s'",[\]])+/g) ?? [];
-  const ofOthers: unknown[] = [workspaces, Object(workspaces).packages].flat();
-  return [...ofPnpm, ...ofOthers].filter((each) => typeof each === 'string');
+  // For npm, an exclusion is void if it matches a later pattern, as "!old/*" does "old/api".
+  const ofOthers = stringsOf(fieldOf(workspaces, 'packages') ?? workspaces).filter(
+    (pattern, index, all) =>
+      !pattern.startsWith('!') ||
+      !all.slice(index).some((later) => !later.startsWith('!') && matches(later, pattern)),
+  );
+  return [...stringsOf(fieldOf(ofPnpm, 'packages')), ...ofOthers];
 }
 
-const globParts: Readonly<Record<string, string>> = {
-  '**/': '(?:.*/)?',
-  '**': '.*',
-  '*': '[^/]*',
-  '{': '(?:',
-  ',': '|',
-  '}': ')',
-};
-
-function matches(member: string, pattern: string): boolean {
-  const source = posix
-    .join(pattern.replace(/^!/, ''), '/')
-    .replace(/\*\*\/?|[^\w/]/g, (part) => globParts[part] ?? `\\${part}`);
-  return new RegExp(`^${source}$`).test(`${member}/`);
+/** With the name of the file behind both, `apps/**` also matches `apps`, as for npm and pnpm. */
+function matches(folder: string, pattern: string): boolean {
+  const manifestIn = (path: string): string => posix.join('.', path, 'package.json');
+  return posix.matchesGlob(manifestIn(folder), manifestIn(pattern.replace(/^!/, '')));
 }

@@ -1,0 +1,43 @@
+import { parse as parseToml, TomlError } from 'smol-toml';
+import { parse as parseYaml } from 'yaml';
+import { messageOf } from '@muster/core/runtime/errors';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import { readIfPresent } from './application-files.ts';
+
+/** Returns the value at a path of keys in parsed data, or undefined if there is none. */
+export function fieldOf(data: unknown, ...keys: string[]): unknown {
+  return keys.reduce((value, key) => Object(value)[key], data);
+}
+
+/** Returns the strings of a list in parsed data. A single one counts as a list. */
+export function stringsOf(list: unknown): string[] {
+  return [list].flat().filter((each) => typeof each === 'string');
+}
+
+/** A missing file counts as an empty one. @throws {CommandFailedError} */
+export function readToml(path: string): unknown {
+  const text = readIfPresent(path) ?? '';
+  try {
+    return parseToml(text, { integersAsBigInt: 'asNeeded' });
+  } catch (cause) {
+    if (!(cause instanceof TomlError)) throw cause;
+    const reason = reasonOf(cause).replace('Invalid TOML document: ', '');
+    const message = `${path} is not valid TOML in line ${cause.line}: ${reason}`;
+    throw new CommandFailedError(message, { cause });
+  }
+}
+
+/** Returns undefined if the file is missing, and null if it is empty. @throws {CommandFailedError} */
+export function readYaml(path: string): unknown {
+  const text = readIfPresent(path);
+  try {
+    return text === null ? undefined : parseYaml(text, { merge: true, logLevel: 'error' });
+  } catch (cause) {
+    throw new CommandFailedError(`${path} is not valid YAML: ${reasonOf(cause)}`, { cause });
+  }
+}
+
+/** The further lines of a parser's message quote the file, which may have a registry's password. */
+function reasonOf(error: unknown): string {
+  return messageOf(error).replace(/:?\n[^]*/, '');
+}
