@@ -153,7 +153,7 @@ test.each<[string, Files, Record<string, string | null>]>([
 });
 
 test.each<[string, Files[string], string]>([
-  ['x.service', Buffer.from('[Unit]\nA=é', 'latin1'), 'x.service:2: the byte 0xE9'],
+  ['x.service', Buffer.from('[Unit]\nA=é', 'latin1'), 'x.service:2: it is not text in UTF-8'],
   ['x.service', '', 'x.service: it has no options'],
   ['x.service', 'version https://git-lfs.github.com/spec/v1\n', 'x.service:1: it is a pointer'],
   ['x.service', '-> x.service', 'x.service: too many symbolic links'],
