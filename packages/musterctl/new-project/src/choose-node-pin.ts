@@ -16,6 +16,7 @@ import {
   replacePin,
 } from './node-pin.ts';
 import type { NodePin } from './node-pin.ts';
+import { parseNodeVersion } from './node-version.ts';
 import { fieldOf, readToml, stringsOf } from './parse-files.ts';
 import { findWorkspace } from './workspace.ts';
 
@@ -67,11 +68,6 @@ const manifestFields: ((manifest: PackageJson) => unknown)[] = [
   },
   ({ engines }) => engines?.['node'],
 ];
-
-/** Returns the version in a text such as `v22` or `22.11.0`, or null. */
-export function parseNodeVersion(text: string): string | null {
-  return /^v?(\d+(?:\.\d+){0,2})(?:\.x)*$/.exec(text)?.[1] ?? null;
-}
 
 /** Returns the Node.js that the application in the working directory asks for, if any. */
 export function readWantedNode(): WantedNode | null {
