@@ -1,5 +1,5 @@
 import { parse as parseToml, TomlError } from 'smol-toml';
-import { parse as parseYaml } from 'yaml';
+import { LineCounter, parse as parseYaml, YAMLError } from 'yaml';
 import { messageOf } from '@muster/core/runtime/errors';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { readIfPresent } from './application-files.ts';
@@ -21,8 +21,8 @@ export function readToml(path: string): unknown {
     return parseToml(text, { integersAsBigInt: 'asNeeded' });
   } catch (cause) {
     if (!(cause instanceof TomlError)) throw cause;
-    const reason = reasonOf(cause).replace('Invalid TOML document: ', '');
-    const message = `${path} is not valid TOML in line ${cause.line}: ${reason}`;
+    // The parser's message quotes the file, which may have the password of a registry.
+    const message = `${path} is not valid TOML in line ${cause.line}, column ${cause.column}`;
     throw new CommandFailedError(message, { cause });
   }
 }
@@ -30,14 +30,13 @@ export function readToml(path: string): unknown {
 /** Returns undefined if the file is missing, and null if it is empty. @throws {CommandFailedError} */
 export function readYaml(path: string): unknown {
   const text = readIfPresent(path);
+  if (text === null) return undefined;
+  const lineCounter = new LineCounter();
   try {
-    return text === null ? undefined : parseYaml(text, { merge: true, logLevel: 'error' });
+    return parseYaml(text, { lineCounter, merge: true, logLevel: 'error', prettyErrors: false });
   } catch (cause) {
-    throw new CommandFailedError(`${path} is not valid YAML: ${reasonOf(cause)}`, { cause });
+    const at =
+      cause instanceof YAMLError ? ` in line ${lineCounter.linePos(cause.pos[0]).line}` : '';
+    throw new CommandFailedError(`${path} is not valid YAML${at}: ${messageOf(cause)}`, { cause });
   }
-}
-
-/** The further lines of a parser's message quote the file, which may have a registry's password. */
-function reasonOf(error: unknown): string {
-  return messageOf(error).replace(/:?\n[^]*/, '');
 }

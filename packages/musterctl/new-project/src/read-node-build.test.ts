@@ -79,8 +79,11 @@ test.each([
 test.each<[Sources, string]>([
   [{ 'deno.lock': '' }, 'cannot read deno.lock'],
   [{ 'package.json': { packageManager: 'other@1.0.0' } }, 'asks for "other@1.0.0"'],
-  [{ 'pnpm-workspace.yaml': 'packages: [apps/*' }, 'pnpm-workspace.yaml is not valid YAML: '],
-  [{ 'mise.toml': '[tools]\nnode = "22' }, 'mise.toml is not valid TOML in line 2: '],
+  [
+    { 'pnpm-workspace.yaml': 'packages: [apps/*' },
+    'pnpm-workspace.yaml is not valid YAML in line 1',
+  ],
+  [{ 'mise.toml': '[tools]\nnode = "22' }, 'mise.toml is not valid TOML in line 2'],
   [{ 'package.json': { engines: { node: 'newest' } } }, 'give one with --node'],
 ])('%j is refused', async (files, message) => {
   enter('.', files);
