@@ -19,7 +19,7 @@ afterAll(() => rmSync(top, { recursive: true }));
 test('a command that ends before the mark leaves no keys, and after it all files', async () => {
   await writeBackup(join(top, 'backup'));
   const script = bundleScript(
-    `import { unpackBackup } from '@muster/cluster-backup';
+    `import { unpackBackup } from '@muster/cluster-backup/unpack';
     import { inWorkDirectory, restoreWorkDirectory, writePendingRestore } from './membership/src/restore/work-directory.ts';
     const [state, end, when] = process.argv.slice(2);
     inWorkDirectory(state, async () => {
