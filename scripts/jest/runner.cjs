@@ -79,7 +79,10 @@ module.exports = class LanesRunner extends EmittingTestRunner {
     if (!hasFewLabs) await integrating;
     // The first lane computes and the others run labs. A lane that has finished helps the others.
     const takeLabs = () => chains.length > 0 && run(chains.shift(), 1);
-    const [batchSize, workers] = hasFewLabs ? [Infinity, cores] : [filesPerBatch * half, half];
+    // Without many labs there are more workers than cores, because some tests wait for real timers.
+    const [batchSize, workers] = hasFewLabs
+      ? [Infinity, cores + half]
+      : [filesPerBatch * half, half];
     const takeBatch = () => computing.length > 0 && run(computing.splice(0, batchSize), workers);
     const lane = async (_, index) => {
       const [first, second] = index === 0 ? [takeBatch, takeLabs] : [takeLabs, takeBatch];

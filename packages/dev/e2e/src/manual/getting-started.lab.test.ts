@@ -1,6 +1,5 @@
 // lab: 100 s
 // needs: curl haproxy postgresql
-// suite: quick
 import { execFile } from 'node:child_process';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,3 +1,4 @@
+// suite: quick
 import type { Cluster } from '@muster/lab/cluster';
 import { waitFor } from '@muster/lab/lab';
 import type { Ran } from '@muster/lab/lab';

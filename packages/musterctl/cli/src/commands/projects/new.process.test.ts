@@ -1,4 +1,3 @@
-// suite: quick
 import { appendFileSync, existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { stackNames } from '@muster/new-project/stack-templates';
