@@ -1,3 +1,4 @@
+// suite: lab
 import { randomBytes } from 'node:crypto';
 import { connect } from 'node:net';
 import { gzipSync } from 'node:zlib';

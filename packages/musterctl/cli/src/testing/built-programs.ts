@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdtempSync, renameSync, symlinkSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import path from 'node:path';
 
-const bundler = path.join(import.meta.dirname, '../../../../../scripts/build/bundle.mjs');
+const repository = path.join(import.meta.dirname, '../../../../..');
 
 /**
  * Returns a directory with the programs as `npm run build` makes them, of version 1.2.3, and with
@@ -13,16 +13,13 @@ export function builtPrograms(): string {
   if (run === undefined) throw new Error('scripts/jest/begin-run.cjs has not run');
   const built = path.join(run, 'programs');
   if (existsSync(built)) return built;
-  const draft = mkdtempSync(`${built}-`);
-  execFileSync(process.execPath, [bundler, '--out', draft, '--version', '1.2.3'], {
-    cwd: path.join(bundler, '../../..'),
+  // The lock lets one worker of jest build, and the others wait for it.
+  const script = `[ ! -e "$1" ] || exit 0
+    "$2" scripts/build/bundle.mjs --out "$1.draft" --version 1.2.3
+    ln -sf musterctl.cjs "$1.draft/fleetctl"
+    mv "$1.draft" "$1"`;
+  execFileSync('flock', [`${built}.lock`, 'sh', '-ec', script, 'sh', built, process.execPath], {
+    cwd: repository,
   });
-  symlinkSync('musterctl.cjs', path.join(draft, 'fleetctl'));
-  try {
-    renameSync(draft, built);
-  } catch (error) {
-    // The other worker of jest may have been faster.
-    if (!existsSync(built)) throw error;
-  }
   return built;
 }
