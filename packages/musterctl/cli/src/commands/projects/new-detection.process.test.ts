@@ -1,4 +1,3 @@
-// suite: quick
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { writeFiles } from '@muster/project-files/testing/write-files';
