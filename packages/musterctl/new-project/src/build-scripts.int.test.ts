@@ -211,6 +211,7 @@ test('pnpm-workspace.yaml is read as pnpm reads it, or the build fails', async (
   await build({
     'package.json': manifest({ packageManager: 'pnpm@10.14.0' }),
     'pnpm-workspace.yaml': '{ all: &all ["a/[i]*"], "packages": *all }',
+    '.npmrc': 'long=true',
     ...packagesIn('a/in', 'a/out'),
   });
   expect(await builtFolders()).toBe('a/in');

@@ -1,6 +1,5 @@
 import { existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
-import satisfies from 'semver/functions/satisfies.js';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import type { Terminal } from '@muster/cli-base/output/terminal';
@@ -15,6 +14,7 @@ import { changeOfGitAttributes, planFileChanges, writeFileChanges } from './file
 import { findWebUnit, inferRecord, inferRequest, numberedStem } from './infer-record.ts';
 import { linesOf } from './merge-lines.ts';
 import { findPinnedPackages, nodeVersionOf, replacePin } from './node-pin.ts';
+import { isWantedVersion } from './node-version.ts';
 import {
   formatRecord,
   readRecord,
@@ -109,7 +109,7 @@ export async function updateApplicationProject(
   // The download can fail, so what is done is printed first.
   if (lines.length > 0) terminal.print([...lines, ''].join('\n'));
   const wanted = isNodeChanged ? readWantedNode()?.range : undefined;
-  const fits = wanted === undefined || satisfies(pinned ?? '', wanted);
+  const fits = wanted === undefined || isWantedVersion(pinned ?? '', wanted);
   const pinLines = await updateNodePin(node ?? (fits ? undefined : wanted), terminal);
   recordCurrentInputs();
   return pinLines;
@@ -342,7 +342,7 @@ function otherNodeNotes(): string[] {
   const pinned = readPinnedNode();
   const wanted = pinned === undefined ? undefined : readWantedNode()?.range;
   if (pinned === undefined || wanted === undefined) return [];
-  if (satisfies(pinned, wanted)) return [];
+  if (isWantedVersion(pinned, wanted)) return [];
   return [
     `The application asks for Node.js ${wanted}, but the units have had ${pinned}. "musterctl new --update --node VERSION" changes that.`,
   ];

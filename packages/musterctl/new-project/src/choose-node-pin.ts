@@ -1,6 +1,5 @@
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { posix } from 'node:path';
-import satisfies from 'semver/functions/satisfies.js';
 import validRange from 'semver/ranges/valid.js';
 import { describeFsError } from '@muster/project-files/disk/file-problem';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
@@ -16,7 +15,7 @@ import {
   replacePin,
 } from './node-pin.ts';
 import type { NodePin } from './node-pin.ts';
-import { parseNodeVersion } from './node-version.ts';
+import { isWantedVersion, parseNodeVersion } from './node-version.ts';
 import { fieldOf, readToml, stringsOf } from './parse-files.ts';
 import { findWorkspace } from './workspace.ts';
 
@@ -82,7 +81,8 @@ export function readWantedNode(): WantedNode | null {
     for (const folder of folders) {
       const range = read(readPackageJson(folder));
       if (typeof range !== 'string') continue;
-      return { range: aliases.get(range) ?? range, origin: posix.join(folder, 'package.json') };
+      const origin = posix.join(folder, 'package.json');
+      return { range: aliases.get(range.toLowerCase()) ?? range, origin };
     }
   }
   return null;
@@ -102,7 +102,7 @@ export async function chooseNodePin(
   const understood = isOfVersionFile && range !== '*' ? parseNodeVersion(range) : validRange(range);
   if (understood === null) {
     throw new CommandFailedError(
-      `${origin} has ${JSON.stringify(range)}, which is no version of Node.js: give one with --node`,
+      `${origin} has ${JSON.stringify(range)}, which cannot be read as versions of Node.js: correct it, or give one with --node`,
     );
   }
 
@@ -161,7 +161,7 @@ export async function updateNodePin(
 function versionWarnings(version: string): string[] {
   const warnings: string[] = [];
   const wanted = readWantedNode();
-  if (wanted && !satisfies(version, wanted.range))
+  if (wanted && !isWantedVersion(version, wanted.range))
     warnings.push(`Warning: ${wanted.origin} asks for Node.js ${wanted.range}, not ${version}.`);
   if (isPastEndOfLife(version)) {
     warnings.push(

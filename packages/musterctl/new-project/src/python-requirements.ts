@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { readIfPresent } from './application-files.ts';
 import { fieldOf, readToml, stringsOf } from './parse-files.ts';
 
@@ -39,7 +40,11 @@ function packagesOf(file: string, requirements: readonly string[]): PythonPackag
 function readRequirements(path: string, seen: Set<string>): string[] {
   if (seen.has(path)) return [];
   seen.add(path);
-  return (readIfPresent(path) ?? '').split('\n').flatMap((line) => {
+  const text = readIfPresent(path) ?? '';
+  // This is UTF-16 without a byte-order mark, which pip cannot read either.
+  if (text.includes('\0'))
+    throw new CommandFailedError(`${path} is not text in UTF-8: save the file in that encoding`);
+  return text.split('\n').flatMap((line) => {
     const included = /^\s*(?:-r|--requirement)[\s=]*(\S+)/.exec(line)?.[1];
     return included ? readRequirements(join(dirname(path), included), seen) : line;
   });

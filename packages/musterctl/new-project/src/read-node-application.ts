@@ -1,4 +1,3 @@
-import satisfies from 'semver/functions/satisfies.js';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { fillAngularPaths } from './angular-paths.ts';
 import {
@@ -12,6 +11,7 @@ import type { Application, Choices, PackageJson } from './application-files.ts';
 import { readWantedNode } from './choose-node-pin.ts';
 import { findNodeFramework } from './find-framework.ts';
 import { findFixedPort } from './fixed-port.ts';
+import { isWantedVersion } from './node-version.ts';
 import { readNodeBuild } from './read-node-build.ts';
 import { chooseStartCommand, mainFileCommand, programsOf } from './start-command.ts';
 
@@ -130,7 +130,7 @@ function debianWarnings({ devDependencies }: PackageJson, commands: readonly str
   });
 
   const wanted = readWantedNode();
-  if (wanted && !satisfies(nodeOfDebian13, wanted.range)) {
+  if (wanted && !isWantedVersion(nodeOfDebian13, wanted.range)) {
     warnings.unshift(
       `${wanted.origin} asks for Node.js ${JSON.stringify(wanted.range)}, but Debian 13 has ${nodeOfDebian13}. Test with that version, or leave out --no-build, so that the units bring their own.`,
     );

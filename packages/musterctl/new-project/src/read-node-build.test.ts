@@ -4,7 +4,7 @@ import path from 'node:path';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { writeFiles } from '@muster/project-files/testing/write-files';
 import type { Choices } from './application-files.ts';
-import { readWantedNode } from './choose-node-pin.ts';
+import { chooseNodePin, readWantedNode } from './choose-node-pin.ts';
 import { readNodeBuild } from './read-node-build.ts';
 
 const original = process.cwd();
@@ -97,7 +97,7 @@ test.each<[Sources, string, string]>([
   [{ 'apps/api/mise.toml': '[tools]\nnode = { version = "22" }' }, '22', 'mise.toml'],
   [{ 'mise.toml': 'tools."node" = ["22", "20"] # both' }, '22', '../../mise.toml'],
   [{ 'mise.toml': '[env]\nnode = "a"\n[tools.node]\nversion = "22"' }, '22', '../../mise.toml'],
-  [{ 'package.json': { engines: { node: 'latest' } } }, '26', '../../package.json'],
+  [{ 'package.json': { engines: { node: 'Latest' } } }, '26', '../../package.json'],
   [
     { 'package.json': { volta: { node: '20.1.0' }, engines: { node: '*' } } },
     '20.1.0',
@@ -115,4 +115,10 @@ test.each<[Sources, string, string]>([
 ])('%j asks for Node.js %s', (files, range, origin) => {
   enter('apps/api', { 'pnpm-workspace.yaml': 'packages: [apps/*]', ...files });
   expect(readWantedNode()).toEqual({ range, origin });
+});
+
+test('a range that cannot be read does not contradict --node', async () => {
+  enter('.', { 'package.json': { engines: { node: 'newest' } } });
+  const { notes } = await chooseNodePin('26', {} as Terminal);
+  expect(notes).toEqual([expect.stringContaining('as --node asks')]);
 });

@@ -50,7 +50,13 @@ describe('the packages of a Python application', () => {
 
   test('are not guessed from a file that is not valid', () => {
     writeFiles(root, { 'pyproject.toml': '[project]\ndependencies = ["flask" "rq"]' });
-    expect(readPythonPackages).toThrow('pyproject.toml is not valid TOML in line 2');
+    expect(readPythonPackages).toThrow(
+      /^pyproject.toml is not valid TOML in line 2, .*: expected .*$/,
+    );
+
+    writeFileSync('requirements.txt', 'Flask==3\r\n', 'utf16le');
+    rmSync('pyproject.toml');
+    expect(readPythonPackages).toThrow('requirements.txt is not text in UTF-8');
   });
 
   test('are read from UTF-16', () => {

@@ -31,7 +31,10 @@ export function findWorkspace(): Workspace | null {
   return readMemberPatterns('.') === null ? null : { top: '.', member: '' };
 }
 
-/** Returns null if the folder is not the root of a workspace. build-node.sh finds the same members. */
+/**
+ * Returns null if the folder is not the root of a workspace. build-node.sh finds the same members,
+ * but reads pnpm-workspace.yaml only if it builds with pnpm.
+ */
 function readMemberPatterns(folder: string): string[] | null {
   const ofPnpm = readYaml(join(folder, 'pnpm-workspace.yaml'));
   const { workspaces } = readPackageJson(folder);

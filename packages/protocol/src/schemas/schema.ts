@@ -2,7 +2,7 @@ import * as Type from '@sinclair/typebox';
 import { maxUnitsPerRequest } from '@muster/core/unit-file/size-limits';
 
 /**
- * The helpers for the schemas of /v1. One schema gives a body its TypeScript type (`index.ts`), its
+ * The helpers for the schemas of /v1. One schema gives a body its TypeScript type (`bodies.ts`), its
  * validation (`check-body.ts` in the API) and its place in the OpenAPI document.
  */
 

@@ -92,7 +92,7 @@ function matches(folder, pattern) {
 // Returns absolute paths. npm has no parser of YAML, so pnpm itself reads its file.
 function membersOfPnpm() {
   if (!fs.existsSync('pnpm-workspace.yaml')) return [];
-  const options = ['list', '--recursive', '--depth=-1', '--parseable'];
+  const options = ['list', '--recursive', '--depth=-1', '--parseable', '--no-long'];
   const { status, stdout, stderr, error } = spawnSync('pnpm', options, { encoding: 'utf8' });
   if (status !== 0)
     fail(`${error ?? stdout + stderr}\npnpm cannot list the members of the workspace. Correct pnpm-workspace.yaml, or what pnpm names above.`);
