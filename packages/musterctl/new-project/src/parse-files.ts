@@ -21,9 +21,8 @@ export function readToml(path: string): unknown {
     return parseToml(text, { integersAsBigInt: 'asNeeded' });
   } catch (cause) {
     if (!(cause instanceof TomlError)) throw cause;
-    // The further lines of the message quote the file, which may have the password of a registry.
-    const [reason] = cause.message.replace('Invalid TOML document: ', '').split('\n', 1);
-    const message = `${path} is not valid TOML in line ${cause.line}, column ${cause.column}: ${reason}`;
+    // The parser's message quotes the file, which may have the password of a registry.
+    const message = `${path} is not valid TOML in line ${cause.line}, column ${cause.column}: correct it there`;
     throw new CommandFailedError(message, { cause });
   }
 }

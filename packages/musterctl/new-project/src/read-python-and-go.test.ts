@@ -50,9 +50,7 @@ describe('the packages of a Python application', () => {
 
   test('are not guessed from a file that is not valid', () => {
     writeFiles(root, { 'pyproject.toml': '[project]\ndependencies = ["flask" "rq"]' });
-    expect(readPythonPackages).toThrow(
-      /^pyproject.toml is not valid TOML in line 2, .*: expected .*$/,
-    );
+    expect(readPythonPackages).toThrow('pyproject.toml is not valid TOML in line 2');
 
     writeFileSync('requirements.txt', 'Flask==3\r\n', 'utf16le');
     rmSync('pyproject.toml');
