@@ -4,18 +4,16 @@ import { HostError } from './ssh-host.ts';
 import type { Host } from './ssh-host.ts';
 
 function install(optionalPackages: string[], change: Host['change'], progress: string[] = []) {
-  const plan: Partial<PlannedHost> = {
-    shown: 'd',
-    host: { change } as Host,
-    member: null,
-    packages: [],
-    optionalPackages,
-  };
+  const host = { change } as Host;
+  return installOn([{ shown: 'd', host, member: null, packages: [], optionalPackages }], progress);
+}
+
+function installOn(hosts: Partial<PlannedHost>[], progress: string[] = []) {
   return installEverywhere({
     context: { environment: {}, terminal: { isLive: false, progress() {}, printError() {} } },
     options: {},
     source: { version: '1', filesFor: () => new Map() },
-    hosts: [plan as PlannedHost],
+    hosts: hosts as PlannedHost[],
     step: () => (line) => void progress.push(line),
   });
 }
@@ -54,4 +52,26 @@ test('a dead mirror stops setup, unless only rsync is missing', async () => {
   const fail = () => Promise.reject(new HostError('d: no mirror', 1));
   await expect(install(['rsync', 'nodejs'], fail)).rejects.toThrow('no mirror');
   expect(await install(['rsync'], fail)).toMatchObject([{ name: 'rsync' }]);
+});
+
+test.each([
+  ['{ "leader": { "machine": "a" } }', 'b c a'],
+  ['{ "leader": null }', 'a b c'],
+  ['no answer', 'a b c'],
+])('with the status %s, members are upgraded in the order %s', async (status, expected) => {
+  const order: string[] = [];
+  const hosts = ['a', 'b', 'c'].map((id) => ({
+    id,
+    host: {
+      read: async () => status,
+      change: async (step: string) => step === 'upgrade' && order.push(id),
+    } as unknown as Host,
+    member: 'damaged' as const,
+    isUpgrading: false,
+    installsMuster: true,
+    packages: [],
+    optionalPackages: [],
+  }));
+  await installOn(hosts);
+  expect(order.join(' ')).toBe(expected);
 });

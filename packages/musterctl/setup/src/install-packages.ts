@@ -1,8 +1,10 @@
 import { forEachLimited } from '@muster/core/runtime/concurrency';
 import { messageOf } from '@muster/core/runtime/errors';
+import type { ClusterBody } from '@muster/protocol/bodies';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { TransferProgress } from '@muster/cli-base/output/transfer-progress';
+import { askServer } from './host-steps.ts';
 import type { StepReporter } from './host-steps.ts';
 import type { InstallationFiles } from './installation-files.ts';
 import type { PlannedHost } from './network.ts';
@@ -61,7 +63,10 @@ export async function installEverywhere(
   await sendFiles(receivers, { source, addresses, step, progress });
 
   // An upgrade that has failed comes first, so that a second run does not take it to the next host.
+  // The leader comes last. Then there is only one election, and the new release wins it.
+  const leader = await readLeader(receivers);
   const due = hosts
+    .toSorted((a, b) => Number(a.id === leader) - Number(b.id === leader))
     .toSorted((a, b) => Number(b.isUpgrading) - Number(a.isUpgrading))
     .map((plan) => {
       const install = async (): Promise<void> => {
@@ -82,6 +87,14 @@ export async function installEverywhere(
   if (failures.length > 0) throw new CommandFailedError(failures.join('\n'));
 
   return leftOut;
+}
+
+/** Returns undefined if it is not known. An upgrade may be what repairs the cluster. */
+async function readLeader(hosts: readonly PlannedHost[]): Promise<string | undefined> {
+  const [first, second] = hosts.filter(({ member }) => member !== null);
+  if (first === undefined || second === undefined) return undefined;
+  const status = await askServer<ClusterBody>(first.host, 'status').catch(() => null);
+  return status?.leader?.machine;
 }
 
 /** Names each package that was left out, and then the remedy. */

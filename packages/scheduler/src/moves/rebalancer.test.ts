@@ -354,6 +354,18 @@ describe('with rebalance=auto', () => {
     });
   });
 
+  test.each([
+    ['all machines have units', '', 3],
+    ['a machine has only a global unit', 'Global=true', 0],
+  ])('a new leader rebalances only for an empty machine: %s', (_, fleet, remaining) => {
+    const world = withNewMachine({ ...four, 'e.service': '', 'f.service': '', 'g.service': '' });
+    world.cluster.unit('z.service', fleet, 'launched');
+    world.finish();
+    auto(world).changeLeader();
+    world.finish();
+    expect(remainingMoves(world)).toBe(remaining);
+  });
+
   test('the minute starts again for a machine that was absent meanwhile', () => {
     const world = auto(withNewMachine(four));
     world.lead();

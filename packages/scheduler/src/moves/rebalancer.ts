@@ -8,6 +8,7 @@ import { mayRebalanceNow, moveOrderFor, rebalanceGroupOf } from './move-group.ts
 import type { Plan } from '../placement/plan.ts';
 import { findRebalanceMoves, rebalanceBlocker } from './rebalance.ts';
 import { isSchedulable } from '../hosts/host.ts';
+import type { Host } from '../hosts/host.ts';
 import { unitsStoppedBy } from '../model/stored-moves.ts';
 import { holderOf } from '../hosts/unit-status.ts';
 import { isMoveActive } from './mover.ts';
@@ -34,7 +35,8 @@ export class Rebalancer {
    * it.
    */
   #newMachines = new Map<string, number>();
-  #known: ReadonlySet<string> = new Set();
+  /** Null until this leader's first look at the cluster. */
+  #known: ReadonlySet<string> | null = null;
 
   /**
    * Decides the next step of the current rebalance, or whether one begins automatically.
@@ -110,6 +112,9 @@ export class Rebalancer {
     const open = schedulable.filter(({ maintenance }) => maintenance === null);
     const present = new Set(open.map(({ id }) => id));
     for (const id of this.#newMachines.keys()) if (!present.has(id)) this.#newMachines.delete(id);
+    // A change of the leader, as in an upgrade, is no reason to restart units. But the last leader
+    // may have been about to fill an empty machine.
+    this.#known ??= new Set(open.filter(hasOwnUnits).map(({ id }) => id));
     for (const id of present) if (!this.#known.has(id)) this.#newMachines.set(id, now);
     this.#known = present;
   }
@@ -137,6 +142,10 @@ export class Rebalancer {
     }
     return taken;
   }
+}
+
+function hasOwnUnits({ placed }: Host): boolean {
+  return placed.values().some(({ requirements }) => !requirements.isGlobal);
 }
 
 /** Returns the record without its finished moves, with the count and any failure updated. */
