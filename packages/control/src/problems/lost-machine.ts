@@ -75,7 +75,7 @@ export function downMachineRemedy(evidence: ProblemEvidence, id: string): string
   if (unsaved.length > 0) {
     const names = shortList(unsaved);
     steps.push(
-      `There is no backup of ${names}. If the machine is lost for good and you have your own copy, make sure that it is off, and put the copy on another machine. That loses what was written since the copy: musterctl move UNIT MACHINE`,
+      `There is no backup of ${names}. If the machine is lost for good and you have your own copy, make sure that it is off, and put the copy on another machine. That loses what was written since the copy: musterctl move --without-data UNIT MACHINE`,
       keep ??
         `Only if ${id} is lost for good, remove it. That gives up the data, and starts ${names} empty: ${forget}`,
     );

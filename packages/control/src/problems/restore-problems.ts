@@ -74,7 +74,7 @@ export const findOldStickyData: ProblemFinder = ({ snapshot }) =>
       subject: unit,
       title: `${unit} has newer data on ${note.machine}`,
       why: `It had moved there since the backup, which has it on ${pin}.`,
-      remedy: `Choose the machine whose data count, even if the unit is there. What only the other one has is left behind: musterctl move ${unit} MACHINE`,
+      remedy: `Choose the machine whose data count, even if the unit is there. What only the other one has is left behind: musterctl move --without-data ${unit} MACHINE`,
       units: [unit],
       machines: [pin, note.machine],
     };

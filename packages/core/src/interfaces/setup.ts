@@ -31,8 +31,9 @@ export interface LeaveRequest {
   readonly verb: 'leave';
   readonly isForced: boolean;
   readonly isDryRun: boolean;
-  /** Whether musterctl has a terminal. Without one, sticky units get a warning and no question. */
+  /** Whether a person would answer a question, which `--yes` rules out. */
   readonly canPrompt: boolean;
+  readonly leavesData: boolean;
 }
 
 export interface RecoverRequest {

@@ -275,7 +275,7 @@ export class DataMove extends DataProcedure<DataMoveStep> {
     const { paths, images, kib, apparentKib } = await locate(source, plan.directories);
     if (paths.length === 0) {
       const missing = `${source.hostname} has no ${plan.directories.join(' or ')}`;
-      throw new CommandFailedError(`${missing}: without data, leave out --with-data`);
+      throw new CommandFailedError(`${missing}: if there are no data, use --without-data`);
     }
     await host.save({ paths });
     for (const { path, bytes } of images)

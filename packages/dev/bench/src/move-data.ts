@@ -44,7 +44,12 @@ export async function moveDataRows(lab: Lab, add: AddRows): Promise<void> {
     return { totalMs, downMs: Math.max(...gaps) };
   };
   const rsync = `rsync -aHAXS --delete --fsync /var/lib/db/ ${second.address}::db/`;
-  const steps = [rsync, 'musterctl stop db', rsync, `musterctl move --yes db ${second.name}`];
+  const steps = [
+    rsync,
+    'musterctl stop db',
+    rsync,
+    `musterctl move --without-data db ${second.name}`,
+  ];
   const plain = await measure([...steps, 'musterctl start db'].join('; '), 2);
   await lab.sh(1, 'rm -r /var/lib/db');
   const own = await measure(`musterctl move --with-data db ${first.name}`, 1);

@@ -9,7 +9,7 @@ import type { Setup } from './setup.ts';
 
 const noteEveryMs = 10_000;
 const stickyHint =
-  'A unit with Sticky=yes then waits for musterctl move, or musterctl machine forget.';
+  'A unit with Sticky=yes then waits for musterctl move --without-data, or musterctl machine forget.';
 
 /**
  * Asks the leader through etcd to drain this machine, as a worker may not use the API, and waits.

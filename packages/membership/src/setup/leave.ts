@@ -132,8 +132,9 @@ async function dryRun(setup: Setup, { isForced }: LeaveRequest): Promise<void> {
 async function signOff(
   setup: Setup,
   membership: Membership,
-  { isForced, canPrompt }: LeaveRequest,
+  request: LeaveRequest,
 ): Promise<'released' | 'alone'> {
+  const { isForced } = request;
   const { config, facts, note, step } = setup;
   const giveUp = async (error: unknown): Promise<'released' | 'alone'> => {
     // The leader removes the machine's etcd user last, so a denial means that it has finished.
@@ -154,7 +155,7 @@ async function signOff(
   const { connection, verdict, servers } = found;
   if (verdict.type === 'refused') throw new SetupError(verdict.reason);
   if (membership.leaving === undefined) {
-    await confirm(setup, found, canPrompt && !isForced);
+    await confirm(setup, found, request);
     const limitMs = isForced ? forcedDrainMs : Infinity;
     if (verdict.type !== 'last') {
       await drainSelf(setup, connection, { limitMs, isForced }).catch((error: unknown) => {
@@ -269,11 +270,16 @@ function withForceHint(error: unknown): Error {
 async function confirm(
   setup: Setup,
   { connection, verdict }: Survey,
-  asksForSticky: boolean,
+  { isForced, leavesData, canPrompt }: LeaveRequest,
 ): Promise<void> {
   const [sticky, risk] = [await stickyUnitsWarning(setup, connection), riskOf(verdict)];
   for (const line of [risk, sticky]) if (line !== null) setup.note(line);
-  if (risk !== null || (sticky !== null && asksForSticky)) await setup.ask('Leave?');
+
+  // A machine that has left is usually deleted next. The last one has nowhere to move data to.
+  const needsConsent = sticky !== null && verdict.type !== 'last' && !isForced && !leavesData;
+  if (needsConsent && !canPrompt)
+    throw new SetupError('move these units first, or give their data up with --without-data');
+  if (needsConsent || risk !== null) await setup.ask('Leave?');
 }
 
 function riskOf(verdict: LeaveVerdict): string | null {

@@ -1,22 +1,20 @@
-import { isDown } from '@muster/core/status/activity';
+import { currentFactsOf } from '@muster/core/data/directories';
 import { shortList } from '@muster/core/text/first-few';
-import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import type { EtcdConnection } from './connection.ts';
 import { localApiClient } from './services.ts';
 import type { Setup } from './setup.ts';
 
-/** Returns a warning if sticky units run on this machine, and otherwise null. */
+/** Returns a warning if sticky units, also stopped ones, have their data here, and otherwise null. */
 export async function stickyUnitsWarning(
   { facts }: Setup,
   { registry }: EtcdConnection,
 ): Promise<string | null> {
   const snapshot = (await registry.units.cluster()).snapshot();
-  const running = [...snapshot.states.values()]
-    .flatMap((byMachine) => byMachine.get(facts.id) ?? [])
-    .filter((state) => !isDown(state) && unitFactsIn(snapshot, state.unit, state.hash).isSticky)
+  const pinned = [...snapshot.pins.values()]
+    .filter(({ unit, machine }) => machine === facts.id && currentFactsOf(snapshot, unit).isSticky)
     .map(({ unit }) => unit);
-  if (running.length === 0) return null;
-  return `warning: this stops ${shortList(running.sort())}, whose data stay here (Sticky=yes). To take them along first: musterctl move --with-data UNIT MACHINE`;
+  if (pinned.length === 0) return null;
+  return `warning: the data of ${shortList(pinned.sort())} stay here (Sticky=yes). To take them along first: musterctl move UNIT MACHINE`;
 }
 
 /** Prints what a drain would do with each unit of this machine. */

@@ -237,7 +237,7 @@ function notesOn({ model, plan }: DryRun, unit: Unit, holders: PlacementVerdict[
       ? `data restore ${unit.name} restores its backup`
       : `machine forget ${pin} lets it begin empty`;
     notes.push(
-      `if you have copied the data, musterctl move ${unit.name} MACHINE starts it there`,
+      `if you have copied the data, musterctl move --without-data ${unit.name} MACHINE starts it there`,
       witness === undefined || snapshot.pins.has(unit.name)
         ? `if the data are lost for good, musterctl ${remedy} elsewhere`
         : `only ${witness.hostname} remembers these data; if they do not matter, the same command starts it without them`,

@@ -148,7 +148,9 @@ describe('interruptions', () => {
     await whileStopping(move(), async () => {
       const refusal = 'a move of its data is unfinished';
       expect((await run(release, restore)).errors).toContain(refusal);
-      await expect(ctl(`move --yes db ${cluster.at(other()).name}`)).rejects.toThrow(refusal);
+      await expect(ctl(`move --without-data db ${cluster.at(other()).name}`)).rejects.toThrow(
+        refusal,
+      );
       expect(await ctl('data cancel db')).toContain('is canceled');
     });
     await expectWholeOn(pin);

@@ -36,7 +36,7 @@ test('after the backup, data move, a password changes, a job runs and a login is
     musterctl backup b`);
   expect(await asBob()).toBe(0);
   await sh(`musterctl certificate revoke bob
-    musterctl move --yes db ${worker}
+    musterctl move --without-data db ${worker}
     printf new | musterctl credential set --no-restart key
     musterctl start job.service`);
   await untilText(() => lab.sh(w1, 'cat /var/lib/muster/credstore/key'), 'new');
@@ -73,12 +73,14 @@ test('the unit starts with its data and the newer password, until the backup is 
   await untilText(() => sh('musterctl status | grep -c "What is wrong" || true'), '0');
 });
 
-test('leave names the sticky unit first, and asks only on a terminal', async () => {
-  const warning = 'this stops db.service, whose data stay here';
+test('leave names the sticky unit first, and gives its data up only if it is told to', async () => {
+  const warning = 'the data of db.service stay here';
   expect(await lab.sh(w1, 'musterctl leave --dry-run')).toContain(warning);
   const asked = await lab.try(w1, 'echo n | script -qec "musterctl leave" /dev/null');
   expect([asked.status, asked.stdout]).toEqual([1, expect.stringContaining('Leave?')]);
+  for (const leave of ['musterctl leave', 'script -qec "musterctl leave --yes" /dev/null'])
+    await expect(lab.sh(w1, `${leave} >&2`)).rejects.toThrow('up with --without-data');
   expect(await isActive(w1)).toBe('active');
-  expect(await lab.sh(w1, 'musterctl leave 2>&1')).toContain(warning);
+  expect(await lab.sh(w1, 'musterctl leave --without-data 2>&1')).toContain(warning);
   expect(await isActive(w1)).toBe('inactive');
 });

@@ -73,7 +73,7 @@ afterAll(() => lab.down());
 /** Moves the unit to the other machine, and calls `act` once when musterctl prints `step`. */
 async function move(step = '', act: (child: ChildProcess) => unknown = () => {}) {
   const endpoint = `unix:${cluster.at(1).socket}`;
-  const args = ['move', '--with-data', 'db@1', cluster.at(other()).name];
+  const args = ['move', '--yes', 'db@1', cluster.at(other()).name];
   const child = spawn(process.execPath, ['dist/musterctl.cjs', '--endpoint', endpoint, ...args]);
   let output = '';
   let acted: Promise<unknown> | undefined;
@@ -135,7 +135,7 @@ async function expectMoved(): Promise<void> {
 
 test('a drain names the command, which moves the unit with its followers and ends its runs', async () => {
   const { name } = cluster.at(pin);
-  expect(await lab.sh(1, `musterctl drain ${name}`)).toContain('musterctl move --with-data');
+  expect(await lab.sh(1, `musterctl drain ${name}`)).toContain('musterctl move UNIT MACHINE');
   const run = lab.musterctl(['run', '--nohup', 'db@1', '--', 'sleep', 'infinity']);
   await untilText(() => lab.sh(pin, 'pgrep -cf "^sleep infinity"'), '1');
   expect(await move()).toEqual(ended(0, `The old data stay in ${name}:${data}.moved-`));

@@ -41,7 +41,7 @@ export const setupHelp = {
   },
   leave: {
     details:
-      'It needs root. Units that cannot move are stopped. It asks if two servers with a vote would remain, or if this is the last machine. Before it stops a stateful unit, it asks on a terminal and warns otherwise.',
+      'It needs root. Units that cannot move are stopped. It asks if two servers with a vote would remain, or if this is the last machine. If a stateful unit has its data here, it asks on a terminal. Without one, or with --yes, it refuses unless you give --without-data.',
     examples: [['leave', 'drains this machine, and removes its certificates and data']],
   },
   restore: {
@@ -113,10 +113,10 @@ export const machineHelp = {
   },
   move: {
     details:
-      'The unit moves as in a drain, even with MaxUnavailable=0. Units that MachineOf= ties to it move too. If it fails on the new machine, it stays on the old one. For a unit with Sticky=yes it asks first, because the data stay behind. It can also be moved while it is unloaded or its machine is unreachable. With --with-data, the cluster copies its StateDirectory= and named volumes with rsync, stops the units, copies and verifies the rest, and starts them on the new machine. If they fail there before they have written anything, they go back. That goes on if musterctl ends. Ctrl-C cancels it until the copy is verified.',
+      'The unit moves as in a drain, even with MaxUnavailable=0. Units that MachineOf= ties to it move too. If it fails on the new machine, it stays on the old one. For a unit with Sticky=yes, the cluster copies its StateDirectory= and named volumes with rsync, stops the units, copies and verifies the rest, and starts them on the new machine. If they fail there before they have written anything, they go back. That goes on if musterctl ends. Ctrl-C cancels it until the copy is verified. If the data cannot be copied, as from a dead machine, the move needs --without-data.',
     examples: [
       ['move ledger node-1', 'moves a service to this machine'],
-      ['move --with-data shop-db node-1', 'moves a stateful unit and its data'],
+      ['move shop-db node-1', 'moves a stateful unit and its data'],
     ],
   },
   data: { examples: [['data', 'lists the units with Backup=, and the age of their backups']] },

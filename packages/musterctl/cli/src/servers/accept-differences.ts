@@ -14,7 +14,7 @@ export function describeStickyDataLocations(body: RestoreStatusBody): string[] {
     if (inBackup === null) return `${unit} has its data on ${now}, and will run only there.`;
     return follows
       ? `${unit} has moved from ${before} to ${now} since the backup, and will run only there.`
-      : `${unit} has moved to ${now} since the backup, but runs with old data. Then choose: musterctl move ${unit} MACHINE`;
+      : `${unit} has moved to ${now} since the backup, but runs with old data. Then choose: musterctl move --without-data ${unit} MACHINE`;
   });
 }
 

@@ -62,6 +62,8 @@ function parseWait(text: string): number {
 
 interface LeaveOptions {
   readonly force?: boolean;
+  readonly withoutData?: boolean;
+  readonly yes?: boolean;
   readonly dryRun?: boolean;
 }
 
@@ -70,14 +72,16 @@ export function defineLeaveVerb(verb: Command, context: CommandContext): void {
     .addOption(textFormatOption())
     .description('move the units of this machine away, and take it out of its cluster')
     .option('--force', 'leave even if the cluster does not respond, or units cannot move')
+    .option('--without-data', 'leave even if stateful units have their data here')
     .option('--dry-run', 'only say what would happen')
     .addOption(yesOption())
-    .action(({ force = false, dryRun = false }: LeaveOptions) =>
+    .action(({ force = false, withoutData = false, dryRun = false, yes = false }: LeaveOptions) =>
       spawnMusterdSetup(context, verb, {
         verb: 'leave',
         isForced: force,
         isDryRun: dryRun,
-        canPrompt: context.terminal.canPrompt,
+        canPrompt: context.terminal.canPrompt && !yes,
+        leavesData: withoutData,
       }),
     );
 }

@@ -1,9 +1,12 @@
 import { unitNameOf } from '@muster/project-files/directory/file-names';
+import { Option } from 'commander';
 import type { Command } from 'commander';
 import { ApiError } from '@muster/client/api-error';
 import type { ApiClient } from '@muster/client/client';
 import { describeDownload } from '@muster/core/model/unit-state';
+import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
 import { escapeControls } from '@muster/core/text/printable';
+import type { MoveBegunBody } from '@muster/protocol/bodies';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import {
@@ -12,8 +15,7 @@ import {
   machineArgHelp,
 } from '@muster/cli-base/connection/find-machine';
 import { carryOutDataOperation } from '../../data-operations/carry-out.ts';
-import { confirm, yesOption } from '@muster/cli-base/output/confirm';
-import type { ConfirmOptions } from '@muster/cli-base/output/confirm';
+import { yesOption } from '@muster/cli-base/output/confirm';
 import { withMachineLabels } from '@muster/cli-base/output/machine-label';
 import { textFormatOption } from '@muster/cli-base/output/print-data';
 import { createUnitReporter, waitTimeoutMs } from '@muster/cli-base/progress/change-options';
@@ -22,7 +24,7 @@ import { waitForMove } from '@muster/cli-base/progress/wait-for-move';
 import { printLastHealthyVersionNotice } from '../../units/notices.ts';
 import { waitForUnits } from '../../units/wait-for-units.ts';
 
-type Options = ConfirmOptions & WaitOptions & { readonly withData?: boolean };
+type Options = WaitOptions & { readonly withData?: boolean; readonly withoutData?: boolean };
 type Request = Options & {
   readonly name: string;
   readonly machine: string;
@@ -31,29 +33,54 @@ type Request = Options & {
 
 export function defineMoveVerb(verb: Command, context: CommandContext): void {
   verb
-    .description('move a unit to another machine')
+    .description('move a unit to another machine, with its data')
     .argument('<unit>', 'name of a unit')
     .argument('<machine>', machineArgHelp)
-    .option('--with-data', "take a stateful unit's StateDirectory= along")
+    .option('--with-data', "take a stateful unit's data along, which is the default")
+    .addOption(
+      new Option('--without-data', 'leave them behind, and use what the machine has').conflicts(
+        'withData',
+      ),
+    )
     .option('--no-block', 'do not wait for the move')
-    .addOption(yesOption())
+    .addOption(yesOption().hideHelp())
     .addOption(textFormatOption())
     .action(async (unit: string, target: string, options: Options) => {
-      const { withData = false, block } = options;
-      if (withData && !block)
-        throw new UsageError('--with-data always waits for the move: leave out --no-block');
       const machine = await findMachine(context.connect(), target);
       const nameOf = await hostnameResolver(context.connect());
       const request = { ...options, name: unitNameOf(unit), machine, nameOf };
-      await (withData ? moveAlongWithData : move)(context, request);
+      const begun = await beginPlainMove(context.connect(), request);
+      await (begun === null
+        ? moveAlongWithData(context, request)
+        : reportPlainMove(context, request, begun));
     });
+}
+
+/** Returns null, and changes nothing, if data have to be moved. */
+async function beginPlainMove(client: ApiClient, request: Request): Promise<MoveBegunBody | null> {
+  const { name, machine, withData = false, withoutData = false } = request;
+  if (withoutData) return client.moveUnit(name, machine, { leaveData: true });
+  if (withData) return null;
+
+  const isRepeated = (await client.dataOperations()).some(
+    ({ unit, kind, phase }) => unit === name && kind === 'move' && phase !== 'over',
+  );
+  if (isRepeated) return null;
+  return client.moveUnit(name, machine).catch(fallbackOnErrorCodes(['leaves-data'], null));
 }
 
 async function moveAlongWithData(context: CommandContext, request: Request): Promise<void> {
   const { printResult, printText } = context;
-  const { name, machine, nameOf, timeout } = request;
+  const { name, machine, nameOf, timeout, block } = request;
+  if (!block) throw new UsageError('a move with data always waits: leave out --no-block');
+
   const wish = { kind: 'move', unit: name, to: machine, nameOf, timeout } as const;
-  const state = await carryOutDataOperation(context, wish);
+  const state = await carryOutDataOperation(context, wish).catch((cause: unknown) => {
+    if (!(cause instanceof ApiError) || cause.code !== 'not-now') throw cause;
+    const reason = escapeControls(withMachineLabels(cause.message, nameOf));
+    const remedy = `If ${escapeControls(nameOf(machine))} has the right data already, or you give them up, use --without-data.`;
+    throw new CommandFailedError(`${reason}\n  ${remedy}`, { cause });
+  });
   const moved = state && {
     units: state.units,
     oldData: state.oldData.map((path) => `${nameOf(state.from ?? '')}:${path}`),
@@ -66,17 +93,14 @@ async function moveAlongWithData(context: CommandContext, request: Request): Pro
     printText(escapeControls(`The old data stay in ${path} until you remove them.`));
 }
 
-async function move(context: CommandContext, request: Request): Promise<void> {
+async function reportPlainMove(
+  context: CommandContext,
+  request: Request,
+  begun: MoveBegunBody,
+): Promise<void> {
   const { connect, terminal } = context;
   const client = connect();
   const { name, machine, nameOf } = request;
-  const begun = await client.moveUnit(name, machine).catch(async (error: unknown) => {
-    if (!(error instanceof ApiError) || error.code !== 'leaves-data') throw error;
-    terminal.printError(`warning: ${escapeControls(error.message)}`);
-    const question = `Move it, to run with what ${escapeControls(nameOf(machine))} has?`;
-    await confirm(terminal, request, question);
-    return client.moveUnit(name, machine, { leaveData: true });
-  });
   const { result, revision, units } = begun;
   for (const job of begun.runAgain ?? [])
     terminal.printError(

@@ -28,7 +28,9 @@ test('status names a crash loop and a sticky unit without its machine, with what
     '    db.service is down, because the machine dub-01 is unreachable',
     '      It has the data of db.service.',
     '      Start dub-01, or repair its network. That loses nothing.',
-    expect.stringMatching(/^ +There is no backup of db.service.* musterctl move UNIT MACHINE$/),
+    expect.stringMatching(
+      /^ +There is no backup of db.service.* musterctl move --without-data UNIT MACHINE$/,
+    ),
     expect.stringMatching(/starts db.service empty: musterctl machine forget dub-01$/),
     '    web.service keeps crashing on ams-01',
     expect.stringMatching(/It is down after each crash.* 6 times in 10 minutes/),
