@@ -190,7 +190,7 @@ step_assert_vacant() {
       fi
       is_empty "$path" ||
         fail "$path already has data, which may be the only copy of some writes:" \
-          'see "musterctl data status", or rename the directory'
+          'see "musterctl data status", and rename the directory, or use these data with --without-data'
     done
   done
 }

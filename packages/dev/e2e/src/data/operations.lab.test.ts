@@ -37,6 +37,7 @@ Backup=2099-01-01
 
 const ctl = (args: string): Promise<string> => lab.sh(1, `cd /srv && musterctl ${args} 2>&1`);
 const move = (): string => `move --with-data db ${cluster.at(other()).name}`;
+const plainMove = (): string => `move db ${cluster.at(other()).name}`;
 const restore = 'data restore --yes db';
 
 /** Runs the musterctl of a build, and kills it when it prints `killAt`. */
@@ -116,7 +117,7 @@ describe('with 0.7.0', () => {
 
   test('the cluster finishes what its musterctl has left', async () => {
     await leaveUnfinished(move(), 'Verifying');
-    expect(await ctl(move())).not.toContain('keep musterctl running');
+    expect(await ctl(plainMove())).not.toContain('keep musterctl running');
     await expectWholeOn(other());
     await leaveUnfinished(`${restore} --empty`, 'The old data');
     await expect(ctl(restore)).rejects.toThrow('an empty start is unfinished');

@@ -41,7 +41,7 @@ export const setupHelp = {
   },
   leave: {
     details:
-      'It needs root. Units that cannot move are stopped. It asks if two servers with a vote would remain, or if this is the last machine. If a stateful unit has its data here, it asks on a terminal. Without one, or with --yes, it refuses unless you give --without-data.',
+      'It needs root. Units that cannot move are stopped. It asks if two servers with a vote would remain, or if this is the last machine. It also asks if a stateful unit has its data here and other machines remain. --yes does not answer that, but --without-data and --force do.',
     examples: [['leave', 'drains this machine, and removes its certificates and data']],
   },
   restore: {

@@ -1,8 +1,8 @@
 import { unitNameOf } from '@muster/project-files/directory/file-names';
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { ApiError } from '@muster/client/api-error';
 import type { ApiClient } from '@muster/client/client';
+import { clientHelperName } from '@muster/data/operations/helper-units';
 import { describeDownload } from '@muster/core/model/unit-state';
 import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
 import { escapeControls } from '@muster/core/text/printable';
@@ -62,25 +62,29 @@ async function beginPlainMove(client: ApiClient, request: Request): Promise<Move
   if (withoutData) return client.moveUnit(name, machine, { leaveData: true });
   if (withData) return null;
 
-  const isRepeated = (await client.dataOperations()).some(
+  // An unfinished move continues, whether the leader or an earlier musterctl has begun it.
+  const [operations, helper] = await Promise.all([
+    client.dataOperations(),
+    client.unit(clientHelperName({ kind: 'move', unit: name })),
+  ]);
+  const isUnfinished = operations.some(
     ({ unit, kind, phase }) => unit === name && kind === 'move' && phase !== 'over',
   );
-  if (isRepeated) return null;
+  if (isUnfinished || helper !== null) return null;
+
   return client.moveUnit(name, machine).catch(fallbackOnErrorCodes(['leaves-data'], null));
 }
 
 async function moveAlongWithData(context: CommandContext, request: Request): Promise<void> {
   const { printResult, printText } = context;
   const { name, machine, nameOf, timeout, block } = request;
-  if (!block) throw new UsageError('a move with data always waits: leave out --no-block');
+  if (!block)
+    throw new UsageError(
+      'a move with data always waits: leave out --no-block, or see --without-data',
+    );
 
   const wish = { kind: 'move', unit: name, to: machine, nameOf, timeout } as const;
-  const state = await carryOutDataOperation(context, wish).catch((cause: unknown) => {
-    if (!(cause instanceof ApiError) || cause.code !== 'not-now') throw cause;
-    const reason = escapeControls(withMachineLabels(cause.message, nameOf));
-    const remedy = `If ${escapeControls(nameOf(machine))} has the right data already, or you give them up, use --without-data.`;
-    throw new CommandFailedError(`${reason}\n  ${remedy}`, { cause });
-  });
+  const state = await carryOutDataOperation(context, wish);
   const moved = state && {
     units: state.units,
     oldData: state.oldData.map((path) => `${nameOf(state.from ?? '')}:${path}`),
