@@ -6,6 +6,7 @@ import { clientHelperName } from '@muster/data/operations/helper-units';
 import { describeDownload } from '@muster/core/model/unit-state';
 import { fallbackOnErrorCodes } from '@muster/core/runtime/errors';
 import { escapeControls } from '@muster/core/text/printable';
+import { checkUnitName } from '@muster/core/unit-file/unit-name';
 import type { MoveBegunBody } from '@muster/protocol/bodies';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
@@ -63,9 +64,10 @@ async function beginPlainMove(client: ApiClient, request: Request): Promise<Move
   if (withData) return null;
 
   // An unfinished move continues, whether the leader or an earlier musterctl has begun it.
+  const helperName = clientHelperName({ kind: 'move', unit: name });
   const [operations, helper] = await Promise.all([
     client.dataOperations(),
-    client.unit(clientHelperName({ kind: 'move', unit: name })),
+    checkUnitName(helperName) === null ? client.unit(helperName) : null,
   ]);
   const isUnfinished = operations.some(
     ({ unit, kind, phase }) => unit === name && kind === 'move' && phase !== 'over',
