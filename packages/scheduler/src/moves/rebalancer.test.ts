@@ -366,6 +366,26 @@ describe('with rebalance=auto', () => {
     expect(remainingMoves(world)).toBe(remaining);
   });
 
+  test('a new leader does not rebalance for an empty machine that no unit can use', () => {
+    const world = withNewMachine({ ...four, 'e.service': '', 'f.service': '' });
+    world.cluster.unit('z.service', '', 'launched');
+    world.finish();
+    // Only a global unit runs on m3, and the others cannot run beside it.
+    world.cluster.machine('m3', { role: 'proxy' });
+    world.cluster.unit(
+      'proxy.service',
+      'Global=true\nMachineMetadata=role=proxy\nConflicts=?.service',
+      'launched',
+    );
+    world.finish();
+    const before = world.cluster.where();
+    expect(remainingMoves(world)).toBeGreaterThan(0);
+
+    auto(world).changeLeader();
+    world.finish();
+    expect(world.cluster.where()).toEqual(before);
+  });
+
   test('the minute starts again for a machine that was absent meanwhile', () => {
     const world = auto(withNewMachine(four));
     world.lead();

@@ -37,6 +37,8 @@ export class Rebalancer {
   #newMachines = new Map<string, number>();
   /** Null until this leader's first look at the cluster. */
   #known: ReadonlySet<string> | null = null;
+  /** The machines that count as new only because they were empty at that first look. */
+  #foundEmpty = new Set<string>();
 
   /**
    * Decides the next step of the current rebalance, or whether one begins automatically.
@@ -91,6 +93,7 @@ export class Rebalancer {
     if (model.snapshot.policy?.rebalance !== 'auto') {
       this.#known = new Set();
       this.#newMachines.clear();
+      this.#foundEmpty.clear();
       return later;
     }
     this.#updateMachines(model, now);
@@ -99,9 +102,14 @@ export class Rebalancer {
     const dueAt = Math.max(...this.#newMachines.values()) + graceMs;
     if (now < dueAt) return { step: null, wakeAt: dueAt };
     if (!isQuiet) return later;
-    this.#newMachines.clear();
     const moves = this.#take(model, 1, disrupted);
-    if (moves.length === 0) return later;
+    // A machine may be empty for good, such as one that is reserved for the proxy.
+    const isDue = moves.some(({ to }) =>
+      this.#newMachines.keys().some((id) => id === to || !this.#foundEmpty.has(id)),
+    );
+    this.#newMachines.clear();
+    this.#foundEmpty.clear();
+    if (!isDue) return later;
     const origin = { by: 'rebalance=auto', at };
     const record = { origin, limit: null, atOnce: 1, moved: 0, moves };
     return { step: { type: 'write', record }, wakeAt: null };
@@ -114,7 +122,10 @@ export class Rebalancer {
     for (const id of this.#newMachines.keys()) if (!present.has(id)) this.#newMachines.delete(id);
     // A change of the leader, as in an upgrade, is no reason to restart units. But the last leader
     // may have been about to fill an empty machine.
-    this.#known ??= new Set(open.filter(hasOwnUnits).map(({ id }) => id));
+    if (this.#known === null) {
+      this.#foundEmpty = new Set(open.filter((host) => !hasOwnUnits(host)).map(({ id }) => id));
+      this.#known = present.difference(this.#foundEmpty);
+    }
     for (const id of present) if (!this.#known.has(id)) this.#newMachines.set(id, now);
     this.#known = present;
   }
