@@ -60,7 +60,7 @@ interface Misses {
   readonly since: number;
 }
 
-/** What this leader knows about one boot of a machine. */
+/** The state of this leader's probes of one machine, until that machine reboots. */
 interface Watch {
   readonly bootId: string;
   /** When the last probe began, in boot-clock ms. Null before the first. */
