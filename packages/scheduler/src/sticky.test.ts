@@ -158,7 +158,7 @@ test('a user moves it, stop first and with its follower, but not by naming the f
   const world = start();
   world.cluster.unit('side.service', `MachineOf=${db}`);
   world.finish();
-  expect(() => move(world, 'side.service', 'm3')).toThrow('db.service has Sticky=yes');
+  expect(() => move(world, 'side.service', 'm3')).toThrow('db.service is stateful');
   move(world, db, 'm3');
   expect(world.history(db)).toEqual(['m1', 'none', 'm3']);
   expect([pinOf(world), world.copies('side.service')]).toEqual(['m3', ['m3']]);

@@ -6,7 +6,6 @@ import { maxProjectUnits } from '@muster/core/model/project';
 import type { Project, ProjectRevision, WantedUnit } from '@muster/core/model/project';
 import { currentProjectRevision } from '@muster/core/projects/pending-writes';
 import { InvalidInputError, NotFoundError, UnitFileSyntaxError } from '@muster/core/runtime/errors';
-import { lastOption, tryParseUnitFile, serializeUnitFile } from '@muster/core/unit-file/parser';
 import { parseUnitName, templateOf } from '@muster/core/unit-file/unit-name';
 import type { ProjectApplyRequest } from '@muster/protocol/bodies';
 import { assertNoUnitRefusals, RequestError, unitRefusal } from '../common/errors.ts';
@@ -70,13 +69,12 @@ export function wantedProjectContent(
   if (undo === undefined) return { units: new Map(), files: new Map() };
   const content = restored(snapshot, earlierRevision(snapshot, project, undo));
   const earlier = { ...content, secrets: planGeneratedSecrets(snapshot, content, reading.limits) };
-  const pinned = filesThatLosePins(snapshot, earlier);
-  if (reading.limits === null && pinned.size === 0) return earlier;
+  if (reading.limits === null) return earlier;
   // Check the old files again, because the limits, and so the sandbox, may have changed since.
   const again = [...earlier.units].map(([name, unit]) => ({
     ...unit,
     name,
-    file: pinned.get(unit.hash) ?? earlier.files.get(unit.hash) ?? '',
+    file: earlier.files.get(unit.hash) ?? '',
   }));
   const jobs = again.filter(({ file }) => confinedBackupProjectOf(file) === project.name);
   const own = again.filter((unit) => !jobs.includes(unit));
@@ -142,24 +140,6 @@ function withPortOfSecret(unit: RequestedUnit, secrets: readonly PlannedSecret[]
   const port = secrets.find((each) => each.unit === unit.name && each.port !== undefined)?.port;
   if (port === undefined || unit.file === undefined) return unit;
   return { ...unit, file: withFixedPort(unit.file, port) };
-}
-
-/**
- * Adds `Sticky=yes` to old files of units that have become sticky, so that an undo does not move a
- * unit away from its data. Returns the new texts by the old hash.
- */
-function filesThatLosePins(
-  snapshot: ClusterSnapshot,
-  { units, files }: WantedProjectContent,
-): Map<string, string> {
-  const texts = new Map<string, string>();
-  for (const [name, { hash }] of units) {
-    const file = snapshot.pins.has(name) ? tryParseUnitFile(files.get(hash)) : null;
-    if (file === null || lastOption(file, 'X-Fleet', 'Sticky') !== null) continue;
-    const options = [...file.options, { section: 'X-Fleet', name: 'Sticky', value: 'yes' }];
-    texts.set(hash, serializeUnitFile({ options }));
-  }
-  return texts;
 }
 
 /** Pairs each unit with its file. Units whose file is not in `files` are left out. */

@@ -3,7 +3,6 @@ import type { PlacementExplainer, UnitDrainOutcome } from '@muster/core/interfac
 import type { MaintenanceTask } from '@muster/core/model/maintenance';
 import { movesUnderWay } from '@muster/core/model/move';
 import type { DrainProgressBody, MachineBody, MovesBody } from '@muster/protocol/bodies';
-import { dataOnMachine } from './left-data.ts';
 
 /** Returns the progress of a machine's drain, or a preview if none has begun. */
 export function renderDrainProgress(
@@ -13,11 +12,7 @@ export function renderDrainProgress(
 ): DrainProgressBody {
   const { revision, maintenance } = snapshot;
   const task = maintenance.get(machine)?.task;
-  const units = explainer.drain(snapshot, machine, isForced).map((outcome) => {
-    const isLeaving = ['moves', 'goes', 'waits'].includes(outcome.type);
-    const leavesData = isLeaving ? dataOnMachine(snapshot, outcome.unit, machine) : [];
-    return leavesData.length === 0 ? outcome : { ...outcome, leavesData };
-  });
+  const units = explainer.drain(snapshot, machine, isForced);
   const moved = task === undefined ? 0 : Math.max(0, task.units - units.length);
   const [building] = snapshot.machines.get(machine)?.system?.builds ?? [];
   const staying = units.filter(({ type }) => type === 'stays').length;

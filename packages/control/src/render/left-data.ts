@@ -1,40 +1,35 @@
 import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
-import { shortList } from '@muster/core/text/first-few';
-import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import type { PlacementPreview } from '@muster/core/interfaces/explainer';
+import type { StickyPinFields } from '@muster/core/model/pin';
 import type { LeftDataBody } from '@muster/protocol/bodies';
 
-/** Returns the directories and volumes that a unit would leave on a machine, unless it may lose them. */
-export function dataOnMachine(
-  snapshot: ClusterSnapshot,
-  unit: string,
-  machine: string,
-): readonly string[] {
-  const copy = snapshot.assignments.get(unit)?.get(machine);
-  if (copy === undefined || copy.role === 'successor') return [];
-  const facts = unitFactsIn(snapshot, unit, copy.hash);
-  return facts.isGlobal ? [] : facts.dataToKeep;
+export function pinnedMachineName({ machines }: ClusterSnapshot, pin: StickyPinFields): string {
+  return machines.get(pin.machine)?.hostname ?? pin.hostname ?? pin.machine;
 }
 
-/**
- * Warns of what it means for a unit's data that it has to leave its machine.
- * @param to - the machine that would take it, if any
- */
-export function evictionWarning(
+export function destroyedDataWarning(snapshot: ClusterSnapshot, pin: StickyPinFields): string {
+  return `its data stay on ${pinnedMachineName(snapshot, pin)}, and only a unit with the same name or directory returns to them`;
+}
+
+/** Warns if a stateful unit has to leave its machine, because no other machine can take it then. */
+export function evictionWarning(snapshot: ClusterSnapshot, unit: string): string | null {
+  const pin = snapshot.pins.get(unit);
+  if (pin === undefined || holderAssignmentsOf(snapshot, unit).length === 0) return null;
+  const data = pin.isForFollowers ? 'the data of units that follow it' : 'its data';
+  return `it stops, because it has to stay with ${data} on ${pinnedMachineName(snapshot, pin)}`;
+}
+
+/** Adds a warning to the stateful units that stop because of changes to others. */
+export function withEvictionWarnings(
   snapshot: ClusterSnapshot,
-  unit: string,
-  to: string | undefined,
-): string | null {
-  const [copy] = holderAssignmentsOf(snapshot, unit);
-  if (copy === undefined || copy.machine === to) return null;
-  const nameOf = (id: string): string => snapshot.machines.get(id)?.hostname ?? id;
-  const from = nameOf(copy.machine);
-  if (to === undefined && unitFactsIn(snapshot, unit, copy.hash).isSticky)
-    return `it stops, because it has to stay with its data on ${from}`;
-  const paths = dataOnMachine(snapshot, unit, copy.machine);
-  if (paths.length === 0) return null;
-  const fate = to === undefined ? 'stops, and may start elsewhere' : `starts on ${nameOf(to)}`;
-  return `it ${fate} without its data, which stay on ${from} in ${shortList(paths)}`;
+  others: PlacementPreview['others'],
+): PlacementPreview['others'] {
+  return others.map((other) => {
+    const stops = other.leaves.length > 0 && other.takes.length === 0;
+    const warning = stops && evictionWarning(snapshot, other.unit);
+    return warning ? { ...other, reason: `${other.reason}; warning: ${warning}` } : other;
+  });
 }
 
 /** Lists the data that placed units have left on other machines. */

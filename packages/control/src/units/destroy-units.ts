@@ -1,9 +1,12 @@
 import type { UnitRegistry, UnitWrite } from '@muster/core/interfaces/unit-registry';
 import type { Origin } from '@muster/core/model/unit';
+import { pinWriteBeforeDestroy } from '@muster/core/projects/destroyed-data';
+import { isRestorePending } from '@muster/core/recovery/restore';
 import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 import type { DestroyResultBody } from '@muster/protocol/bodies';
 import { retryOnConflict } from '../common/retry.ts';
 import { renderOwningProject } from '../render/render.ts';
+import type { StoredUnit } from './decide-unit-write.ts';
 import { restoreHoldField } from './held-requests.ts';
 
 /**
@@ -22,6 +25,7 @@ export async function destroyUnits(
     for (const name of remaining)
       results.set(name, { name, result: stored.has(name) ? 'conflict' : 'absent', revision: 0 });
     const found = remaining.flatMap((name) => stored.get(name) ?? []);
+    if (!(await noteDataInPins(registry, found))) return null;
     const writes = found.map(({ unit }): UnitWrite => {
       return { name: unit.name, expect: unit.modRevision, set: null, destroyedBy: origin };
     });
@@ -42,6 +46,22 @@ export async function destroyUnits(
   if ((await restoreHoldField(registry)).isHeld) await releaseDestroyed(registry, results, origin);
   await releaseUnknown(registry, results, origin);
   return names.flatMap((name) => results.get(name) ?? []);
+}
+
+/** @returns false if a pin has changed meanwhile */
+async function noteDataInPins(
+  registry: UnitRegistry,
+  found: readonly StoredUnit[],
+): Promise<boolean> {
+  const withData = found.filter(({ unit, file }) => unitFactsOf(unit.name, file).data.length > 0);
+  if (withData.length === 0) return true;
+  const snapshot = (await registry.cluster()).snapshot();
+  // A pin that is written during the hold would override what the machines remember.
+  if (isRestorePending(snapshot.restore)) return true;
+  const writes = withData.flatMap(({ unit }) =>
+    pinWriteBeforeDestroy(snapshot, unit, unit.project?.name),
+  );
+  return writes.length === 0 || (await registry.writePins(writes)).type === 'written';
 }
 
 /** Releases units destroyed during the hold, which machines would keep as unknown to the backup. */

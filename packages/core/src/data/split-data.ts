@@ -3,7 +3,7 @@ import { currentFactsOf, dataDirectoriesOf } from './directories.ts';
 import type { UnitsWithFiles } from './directories.ts';
 
 /**
- * Warns of instances that serve one route from a state directory or volume of the same name. They
+ * Finds instances that serve one route from a state directory or volume of the same name. They
  * share it on one machine, so the application seems to work until they run on two. A directory that
  * is named after its instance is meant to be separate, as that of a replicated database is.
  * @param all - the units that are to run
@@ -25,18 +25,15 @@ export function splitDataWarnings(all: UnitsWithFiles): Map<string, string> {
     );
   });
 
-  const warnings = new Map<string, string>();
-  for (const group of Map.groupBy(uses, ({ key }) => key).values()) {
-    const places = new Set(group.map(({ unit }) => placeOf(all, unit)));
-    if (places.size === 1) continue;
-
-    for (const { unit, directory } of group)
-      warnings.set(
-        unit,
-        `on separate machines, each instance has its own ${directory}, so the others do not find a file that was uploaded to one: run only one instance, or keep such files in object storage`,
-      );
-  }
-  return warnings;
+  const split = [...Map.groupBy(uses, ({ key }) => key).values()]
+    .filter((group) => new Set(group.map(({ unit }) => placeOf(all, unit))).size > 1)
+    .flat();
+  return new Map(
+    split.map(({ unit, directory }) => [
+      unit,
+      `on separate machines, each instance has its own ${directory}, so the others do not find a file that was uploaded to one: run only one instance, keep such files in object storage, or put %i into that name if the instances replicate their data`,
+    ]),
+  );
 }
 
 /** Returns a text that is equal for instances that must run on the same machine. */

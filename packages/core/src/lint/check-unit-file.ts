@@ -10,7 +10,6 @@ import {
   oneShotTimerOptions,
   repeatingTimerOptions,
 } from '../options/service-type.ts';
-import { localDataWarnings } from '../options/sticky.ts';
 import { timerIntervalMs } from '../options/timer-interval.ts';
 import { quadletSections } from '../quadlet/file-names.ts';
 import { declaredQuadletTypes } from '../quadlet/stored-text.ts';
@@ -65,7 +64,6 @@ export function checkUnitFile(file: UnitFile, name: string): UnitFileCheck {
       ...repeatedDelayWarnings(file),
       // The clients of a route need no name in .muster.
       ...(requirements.routes ? [] : missingDnsNameWarnings(name, requirements.resources)),
-      ...localDataWarnings(file, name, requirements),
       ...credentialWarnings(file, name),
       ...files.warnings,
       ...backup.warnings,

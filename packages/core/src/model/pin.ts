@@ -1,7 +1,7 @@
 import type { Origin, Revision } from './unit.ts';
 
 /**
- * The machine that has the data of a unit with `Sticky=yes`, stored under `home/<unit>`. The record
+ * The machine that has the data of a stateful unit, stored under `home/<unit>`. The record
  * outlives the unit, so that a unit of the same name comes back to its data.
  */
 export interface StickyPin {
@@ -16,6 +16,8 @@ export interface StickyPin {
    * are destroyed and have stopped. Its first assignment removes the field.
    */
   readonly inheritedFrom?: readonly string[];
+  /** The unit has no data to keep, and is pinned only as long as a stateful unit follows it. */
+  readonly isForFollowers?: true;
   /** The project that destroyed the unit last, and still owns its `data`, as in `UnitFacts`. */
   readonly project?: string;
   readonly data?: readonly string[];

@@ -5,7 +5,6 @@ import { isTriggerUnit, triggeredCompanion } from './companions.ts';
 import type { CompanionUnit } from './companions.ts';
 import { fleetSection } from './option-values.ts';
 import { parseRequirements } from './requirements.ts';
-import { localDataWarnings } from './sticky.ts';
 
 const placementOption =
   /^(?:X-(?:Condition)?)?(?:Machine(?:(?:Boot)?ID|Of|Metadata)|Conflicts|Replaces)$/;
@@ -23,26 +22,6 @@ export function hasPlacementOption(file: UnitFile, unit: string): boolean {
 /** Returns the unit that all others follow in a project with `together: yes`. */
 export function togetherTargetName(project: string): string {
   return `${project}-together.target`;
-}
-
-/**
- * Drops the warning that a unit may leave its data behind if it follows a sticky unit, such as the
- * target of `together: yes`. The check of a single file cannot know that.
- */
-export function withoutSettledDataWarnings(
-  warnings: readonly string[],
-  name: string,
-  find: (unit: string) => UnitFile | null,
-): readonly string[] {
-  const file = warnings.length === 0 ? null : find(name);
-  if (file === null) return warnings;
-  const { requirements } = parseRequirements(file, name);
-  const staysWithPeer = requirements.machineOf.some((peer) => {
-    const other = find(peer);
-    return other !== null && parseRequirements(other, peer).requirements.isSticky;
-  });
-  const settled = staysWithPeer ? localDataWarnings(file, name, requirements) : [];
-  return warnings.filter((warning) => !settled.includes(warning));
 }
 
 /**

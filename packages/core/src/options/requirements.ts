@@ -66,8 +66,13 @@ export interface Requirements
   readonly replaces: readonly string[];
   /** `Global=`: the unit runs on every machine that meets the other requirements. */
   readonly isGlobal: boolean;
-  /** `Sticky=`: the unit stays on the machine that has its data. Never true for a global unit. */
+  /**
+   * The unit stays on the machine that has its data: it says `Sticky=yes`, or it keeps data there
+   * and does not say `Sticky=no`. Never true for a global unit.
+   */
   readonly isSticky: boolean;
+  /** The value of `Sticky=`, if the file has that line. */
+  readonly stickyOption?: boolean;
   /** `Once=`: the unit is a job that runs once in the cluster for each content. */
   readonly isOnce: boolean;
   /** Null if a failed unit stays on its machine, as it always does if no other is allowed. */
@@ -130,7 +135,8 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
   const peers = machineOf.slice(0, maxNames).map(parseMachineOf);
   const isOfPeers = (unit: string): boolean => peers.some((peer) => matchesMachineOf(peer, unit));
   const { preferences, ...preferenceFindings } = readPreferences(file, name, isFixed);
-  const { isSticky, ...sticky } = readStickyOption(valueOf('Sticky'), isGlobal);
+  const sticky = readStickyOption(valueOf('Sticky'), { file, name, isGlobal });
+  const { isSticky, stickyOption } = sticky;
   const reschedules = reschedule !== null;
   const { isOnce, ...once } = readOnceOption(file, name, { isGlobal, reschedules });
   const ports = resources?.ports ?? [];
@@ -167,6 +173,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
     replaces: readUnitListOption(file, name, fleetSection, ['Replaces']),
     isGlobal,
     isSticky,
+    ...(stickyOption !== null && { stickyOption }),
     isOnce,
     reschedule: isFixed || isSticky || isOnce ? null : reschedule,
     ...(valueOf('Reschedule') === 'never' && { neverReschedules: true }),
@@ -361,7 +368,8 @@ function globalWarnings(value: string | null): string[] {
 
 function rescheduleWarnings({ isGlobal, isSticky, machineId }: Requirements): string[] {
   if (isGlobal) return ['Reschedule=on-failure has no effect on a global unit'];
-  if (isSticky) return ['Reschedule=on-failure has no effect with Sticky=yes'];
+  if (isSticky)
+    return ['Reschedule=on-failure has no effect on a stateful unit, unless it says Sticky=no'];
   if (machineId === null) return [];
   return [
     `Reschedule=on-failure has no effect with MachineID=${machineId}, which allows no other machine`,

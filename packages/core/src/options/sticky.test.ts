@@ -4,19 +4,19 @@ import { parseRequirements } from './requirements.ts';
 import { localDataMounts } from './sticky.ts';
 
 test.each([
-  ['', false, /^warning: the data of StateDirectory=db stay on the machine/],
+  ['', true, /^$/],
   ['Sticky=yes', true, /^$/],
   ['Sticky=no', false, /^$/],
-  ['MachineID=12345678', false, /^$/],
+  ['MachineID=12345678', true, /^$/],
   ['Global=true', false, /^$/],
-  ['Sticky=yse', false, /^Sticky=yse is neither yes nor no$/],
+  ['Sticky=yse', true, /^Sticky=yse is neither yes nor no$/],
   ['Sticky=yes\nGlobal=true', false, /^warning: .*no effect on a global unit/],
-  ['Sticky=yes\nReschedule=on-failure', true, /^warning: .*no effect with Sticky=yes/],
-])('a service with data and %j', (fleet, isSticky, findings) => {
+  ['Sticky=yes\nReschedule=on-failure', true, /^warning: .*no effect on a stateful unit/],
+])('a service with data and %j', (fleet, sticky, findings) => {
   const file = parseUnitFile(`[Service]\nExecStart=db\nStateDirectory=db\n[X-Fleet]\n${fleet}`);
   const { requirements, disregarded } = parseRequirements(file, 'db.service');
   const { problems, warnings } = checkUnitFile(file, 'db.service');
-  expect(requirements).toMatchObject({ isSticky, reschedule: null });
+  expect(requirements).toMatchObject({ isSticky: sticky, reschedule: null });
   expect([...problems, ...warnings.map((each) => `warning: ${each}`)].join()).toMatch(findings);
   expect(disregarded).toEqual(problems);
 });
@@ -26,10 +26,8 @@ const service = (lines: string): string => `[Service]\nExecStart=/bin/db\n${line
 const volume = (lines: string): string =>
   container(`Volume=a.volume:/data\n[X-File a.volume Volume]\n${lines}`);
 
-function warningsOf(text: string): string[] {
-  return checkUnitFile(parseUnitFile(text), 'db.service').warnings.filter((each) =>
-    each.includes('Sticky=yes'),
-  );
+function isSticky(text: string): boolean {
+  return parseRequirements(parseUnitFile(text), 'db.service').requirements.isSticky;
 }
 
 test.each([
@@ -59,8 +57,7 @@ test.each([
   ['[Service]\nExecStart=sh -c "podman run -v a:/a db"', 'podman -v a', 'a'],
 ])('data stay on the machine with %j', (text, option, source) => {
   expect(localDataMounts(parseUnitFile(text), 'db.service')).toEqual([{ option, source }]);
-  expect(warningsOf(text)).toEqual([expect.stringContaining(`the data of ${option} stay`)]);
-  expect(warningsOf(`${text}\n[X-Fleet]\nSticky=no`)).toEqual([]);
+  expect([isSticky(text), isSticky(`${text}\n[X-Fleet]\nSticky=no`)]).toEqual([true, false]);
 });
 
 test.each([
@@ -83,11 +80,5 @@ test.each([
   service('StateDirectory=db::ro'),
   '[Service]\nExecStart=/bin/rsync -v host:/a /b',
 ])('no data stay with %j', (text) => {
-  expect(warningsOf(text)).toEqual([]);
-});
-
-test('one warning names the places of a unit', () => {
-  expect(warningsOf(service('StateDirectory=a b\nStateDirectory=c'))).toEqual([
-    expect.stringContaining('of StateDirectory=a, StateDirectory=b, StateDirectory=c stay'),
-  ]);
+  expect(isSticky(text)).toBe(false);
 });

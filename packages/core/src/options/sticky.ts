@@ -2,29 +2,26 @@ import { directorySpecifiers } from '../files/paths.ts';
 import { splitArguments } from '../quadlet/images.ts';
 import { dockerRunWritableMounts, writableQuadletMounts } from '../quadlet/mounts.ts';
 import type { WritableMount } from '../quadlet/mounts.ts';
-import { shortList } from '../text/first-few.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
-import {
-  isSystemdTrue,
-  lastOption,
-  optionValues,
-  parseSystemdBoolean,
-} from '../unit-file/parser.ts';
+import { optionValues, parseSystemdBoolean } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
-import { expandSpecifiers, templateOf } from '../unit-file/unit-name.ts';
-import { fleetSection } from './option-values.ts';
+import { expandSpecifiers } from '../unit-file/unit-name.ts';
 
-/** Reads `Sticky=`. A misspelt value is refused, because taking it for "no" could lose data. */
+/**
+ * Reads `Sticky=`, whose default is whether the unit keeps data on its machine. A misspelt value is
+ * refused, because taking it for "no" could lose data.
+ */
 export function readStickyOption(
   value: string | null,
-  isGlobal: boolean,
-): UnitFileFindings & { isSticky: boolean } {
-  const isValid = value === null || parseSystemdBoolean(value) !== null;
+  { file, name, isGlobal }: { file: UnitFile; name: string; isGlobal: boolean },
+): UnitFileFindings & { isSticky: boolean; stickyOption: boolean | null } {
+  const stickyOption = parseSystemdBoolean(value);
+  const isValid = value === null || stickyOption !== null;
   return {
-    isSticky: isSystemdTrue(value) && !isGlobal,
+    isSticky: !isGlobal && (stickyOption ?? localDataMounts(file, name).length > 0),
+    stickyOption,
     problems: isValid ? [] : [`Sticky=${value} is neither yes nor no`],
-    warnings:
-      isSystemdTrue(value) && isGlobal ? [`Sticky=${value} has no effect on a global unit`] : [],
+    warnings: stickyOption && isGlobal ? [`Sticky=${value} has no effect on a global unit`] : [],
   };
 }
 
@@ -52,6 +49,11 @@ export function localDataMounts(file: UnitFile, name: string): WritableMount[] {
   ]
     .map(({ option, source }) => ({ option, source: normalised(source, name) }))
     .filter(({ source }) => !withoutData.some((pattern) => pattern.test(source)));
+}
+
+/** Whether systemd or podman keeps the data on the local disk. Another path may be shared storage. */
+export function isManagedDataMount({ option, source }: WritableMount): boolean {
+  return option.startsWith('StateDirectory=') || /^\w[\w.-]*$/.test(source);
 }
 
 /** A quick test of a file's text, which is true whenever `localDataMounts` would find something. */
@@ -90,22 +92,4 @@ function normalised(source: string, name: string): string {
   });
   const parts = expanded.split('/').filter((part) => part !== '' && part !== '.');
   return `${expanded.startsWith('/') ? '/' : ''}${parts.join('/')}`;
-}
-
-/**
- * Warns if a movable unit keeps local data and its file does not set `Sticky=`. Only the template
- * gets the warning, so that it is not repeated for each instance.
- */
-export function localDataWarnings(
-  file: UnitFile,
-  name: string,
-  { machineId, isGlobal }: { readonly machineId: string | null; readonly isGlobal: boolean },
-): string[] {
-  if (machineId !== null || isGlobal || templateOf(name) !== null) return [];
-  if (lastOption(file, fleetSection, 'Sticky') !== null) return [];
-  const options = [...new Set(localDataMounts(file, name).map(({ option }) => option))];
-  if (options.length === 0) return [];
-  return [
-    `the data of ${shortList(options)} stay on the machine, and elsewhere it begins empty: Sticky=yes in [X-Fleet] keeps the unit with them, and Sticky=no says that they may be lost`,
-  ];
 }

@@ -122,5 +122,6 @@ function rollbackBlocker(revision: AtomicRevision, unit: string): string | null 
   if (refusesRollback) return 'Rollback=no';
   // A target runs no program that could have converted data.
   if (goesBack !== 'never' || facts.isOneshot || unit.endsWith('.target')) return null;
-  return facts.isSticky ? 'Sticky=yes' : 'OnPartition=stop';
+  if (!facts.isSticky) return 'OnPartition=stop';
+  return facts.requirements.stickyOption ? 'Sticky=yes' : `the use of ${shortList(facts.data)}`;
 }

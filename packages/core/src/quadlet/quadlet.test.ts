@@ -34,7 +34,6 @@ test.each([
   ['ContainerName=web', 'write web-%i'],
   ['AutoUpdate=registry', 'all machines at once'],
   ['[Service]\nUser=web', 'does not support User='],
-  ['Volume=a.volume:/a\n[X-File a.volume Volume]\nLabel=', 'begins empty'],
   ['PublishPort=1000-2000:1000-2000', 'does not count for placement'],
   [
     'Notify=healthy\nHealthStartPeriod=2m',

@@ -111,9 +111,6 @@ export const drainProgressResponse = snapshotResponse('Drain', {
       description: 'Whether a unit that is not global stays and keeps running.',
     }),
     runsAgain: optionalTrue('A finished job without `Once=yes`: a move or a reboot runs it again.'),
-    leavesData: Type.Optional(
-      stringList('The directories and volumes that stay behind when it moves.'),
-    ),
     takenOverBy: optionalString('The machine that gets a finished job if this one shuts down.'),
     rebootRefusal: optionalString('Why a unit that stays may not go down with the machine now.'),
   }),

@@ -34,6 +34,7 @@ const pinCodec = namedCodec<StickyPin, 'unit'>('unit', {
   hostname: field.optional(field.text),
   origin: field.optional(field.origin),
   inheritedFrom: field.optional(field.texts),
+  isForFollowers: field.trueOrAbsent,
   project: field.optional(field.text),
   data: field.optional(field.texts),
   pinnedTags: field.optional(field.texts),

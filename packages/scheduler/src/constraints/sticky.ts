@@ -1,13 +1,15 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { PlacementRefusal } from '@muster/core/interfaces/explainer';
 import { movesUnderWay } from '@muster/core/model/move';
+import { pinOfDestroyedOwner } from '@muster/core/projects/destroyed-data';
 import { previousDataOwners } from '@muster/core/projects/renamed-units';
 import { newerPinNotes, noteAgainstPin } from '@muster/core/status/noted-records';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { refusalBlaming } from './constraint.ts';
 import type { Constraint } from './constraint.ts';
 
-/** With `Sticky=yes`, a unit may only be where its data are, or where a user moves it. */
+/** A sticky unit may only be where its data are, or where a user moves it. */
 export const stickyConstraint: Constraint = {
   reject: (unit, { id }, { snapshot }) => {
     const pin = stickyPinOf(snapshot, unit);
@@ -53,7 +55,8 @@ function predecessorRefusal(
 /**
  * Returns the machine with the data of a sticky unit, or null if any machine may take the unit. A
  * unit that has just become sticky has no pin record yet, so its assigned machine counts. Without
- * either, as in a new cluster on the same machines, their notes count.
+ * either, as in a new cluster on the same machines, their notes count, and then the pin of a
+ * destroyed unit with the same data.
  */
 export function stickyPinOf(snapshot: ClusterSnapshot, unit: UnitSpec): string | null {
   const { name, requirements } = unit;
@@ -61,11 +64,23 @@ export function stickyPinOf(snapshot: ClusterSnapshot, unit: UnitSpec): string |
   const stored = snapshot.pins.get(name);
   if (stored !== undefined) return stored.machine;
   const assigned = [...(snapshot.assignments.get(name)?.values() ?? [])]
-    .filter(({ role }) => role === 'holder')
+    .filter(({ role, hash }) => role === 'holder' && mayHaveWritten(snapshot, unit, hash))
     .map(({ machine }) => machine)
     .sort();
   const noted = newerPinNotes(snapshot).get(name)?.machine ?? [];
-  return assigned.concat(noted).find((id) => snapshot.losses.get(id)?.isForgotten !== true) ?? null;
+  const left = pinOfDestroyedOwner(snapshot, name)?.machine ?? [];
+  const known = assigned.concat(noted, left);
+  return known.find((id) => snapshot.losses.get(id)?.isForgotten !== true) ?? null;
+}
+
+/**
+ * Whether a sticky unit has to stay where it has run with this file. One that is only now getting
+ * its first directory is free to go, as when the same change asks for another kind of machine.
+ */
+export function mayHaveWritten(snapshot: ClusterSnapshot, unit: UnitSpec, hash: string): boolean {
+  if (unit.requirements.stickyOption === true || unit.isPinnedForFollowers) return true;
+  const hasData = (file: string): boolean => unitFactsIn(snapshot, unit.name, file).data.length > 0;
+  return hasData(hash) || !hasData(unit.hash);
 }
 
 /** Returns the machine to which a user moves the unit from this one, or null. */

@@ -11,6 +11,8 @@ export interface UnitSpec {
   /** The age of the unit. Of two units that cannot share a machine, the older one stays. */
   readonly createRevision: number;
   readonly requirements: Requirements;
+  /** The unit is sticky only because a stateful unit follows it. */
+  readonly isPinnedForFollowers?: true;
   readonly conflicts: readonly Glob[];
   readonly replaces: readonly Glob[];
   /** A cache key of the requirements that decide which machines suit the unit. */

@@ -108,7 +108,7 @@ export function readBrakeInput(model: Model, absentSince: FailedMachineTimes): B
 
 /**
  * Whether a machine has units that would be moved if it failed. Global units and those with
- * `MachineID=` or `Sticky=yes` stay.
+ * `MachineID=` or a pin stay.
  */
 function holdsMovables(model: Model, machine: string): boolean {
   for (const name of model.assigned.get(machine) ?? []) {

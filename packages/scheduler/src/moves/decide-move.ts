@@ -197,7 +197,10 @@ function moveStatusOf(
     return { type: 'stays', reason: `${name} has MachineID=${requirements.machineId}` };
   }
   if (requirements.isSticky && requestedMoveTarget(snapshot, name, host.id) === null) {
-    return { type: 'stays', reason: `${name} has Sticky=yes, and its data are there` };
+    const why = unit.isPinnedForFollowers
+      ? 'is followed by a unit whose data are there'
+      : 'is stateful, and its data are there';
+    return { type: 'stays', reason: `${name} ${why}` };
   }
   const assignments = liveAssignments(model, name);
   const copies = new Set([...(snapshot.states.get(name)?.keys() ?? []), host.id]);

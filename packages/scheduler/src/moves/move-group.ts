@@ -100,7 +100,7 @@ export function hasDataToKeep({ snapshot }: Model, { name, hash }: UnitSpec): bo
 
 /**
  * Chooses whether the new copy starts before the old one stops. Only services without
- * `OnPartition=stop` and `Sticky=yes` may run twice for a moment.
+ * `OnPartition=stop` and a pin may run twice for a moment.
  */
 export function moveOrderFor(group: MoveGroup): MoveOrder {
   const mayOverlap = group.every(({ name, requirements }) => {

@@ -11,7 +11,7 @@
  *
  * - `successor-first`: the new machine becomes the holder at once, so `leaves` is skipped. The old
  *   copy runs on as `released` until the new ones have been up for `MinReadySec=`. This is only for
- *   services that may run twice, which excludes `OnPartition=stop` and `Sticky=yes`.
+ *   services that may run twice, which excludes `OnPartition=stop` and a pin.
  * - `stop-first`: the new machine fetches images and files while the old copy still runs
  *   (`successors.ts`). The old copy is then stopped, and the unit is assigned to the new machine
  *   once it has ended. Its room there is reserved meanwhile.

@@ -353,8 +353,8 @@ function startsAnew({ snapshot: { files } }: Model, stored: Assignment, next: Ne
 
 /**
  * Returns the part of a change that concerns `home/<unit>`. A sticky unit gets its pin in the
- * transaction that assigns it, and each later change compares that record. A unit that is placed
- * without `Sticky=yes` loses its pin, because it may write newer data elsewhere from then on.
+ * transaction that assigns it, and each later change compares that record. Any other unit that is
+ * placed loses its pin, because it may write newer data elsewhere from then on.
  */
 function pinChange(
   { model: { snapshot, specs }, renewing }: PlanState,
@@ -373,9 +373,18 @@ function pinChange(
     stored === undefined ? snapshot.machines.has(holder ?? '') : before?.role !== 'holder';
   const machine = (decides ? holder : undefined) ?? stickyPinOf(snapshot, unit);
   const hasInherited = holder !== undefined && stored?.inheritedFrom !== undefined;
-  if (machine === null || (machine === stored?.machine && !hasInherited)) return { pinRevision };
-  const hostname = snapshot.machines.get(machine)?.hostname;
-  return { pinRevision, pin: { machine, ...(hostname === undefined ? {} : { hostname }) } };
+  if (machine === null) return { pinRevision };
+  const reason = unit.isPinnedForFollowers && { isForFollowers: true as const };
+  if (machine !== stored?.machine || hasInherited) {
+    const hostname = snapshot.machines.get(machine)?.hostname;
+    return {
+      pinRevision,
+      pin: { machine, ...(hostname !== undefined && { hostname }), ...reason },
+    };
+  }
+  const { isForFollowers, unit: _unit, modRevision: _revision, ...fields } = stored;
+  if (isForFollowers === unit.isPinnedForFollowers) return { pinRevision };
+  return { pinRevision, pin: { ...fields, ...reason } };
 }
 
 /**

@@ -12,16 +12,20 @@ import type { CorruptRecord } from '@muster/core/model/cluster';
 import type { PackingStrategy } from '@muster/core/model/cluster-settings';
 import type { LimitsByProject } from '@muster/core/model/limits';
 import { isCordonedOrDraining } from '@muster/core/model/maintenance';
+import { isUpgraded } from '@muster/core/model/releases';
 import { currentProjectRevision } from '@muster/core/projects/pending-writes';
 import { keptCopiesOf } from '@muster/core/status/kept-copies';
 import { templateOf } from '@muster/core/unit-file/unit-name';
 import { keptSinceRestoreReason } from '../model/kept-units.ts';
 import { isSettled } from './is-settled.ts';
+import { hasCopyAwaitingTurn, withAssignedFileHash } from '../model/rolling-units.ts';
 import {
-  hasCopyAwaitingTurn,
-  withAssignedFileHash,
-  withNewStickyOption,
-} from '../model/rolling-units.ts';
+  isStateful,
+  isStatefulDuringUpdate,
+  unitsFollowedBy,
+  withPinReason,
+} from '../model/stateful-units.ts';
+import type { PinReason } from '../model/stateful-units.ts';
 import { readUnitSpec } from '../model/read-unit-spec.ts';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
 import {
@@ -77,6 +81,10 @@ export class IncrementalModel {
   readonly #outdated = new Set<string>();
   readonly #pending = new Map<string, UnitSpec>();
   readonly #pendingCache: UnitSpecCache = new Map();
+  /** The pinned stateful units with `MachineOf=`, and the units that they follow. */
+  readonly #statefulFollowers = new Set<string>();
+  #followed: ReadonlySet<string> = new Set();
+  #isUpgraded = false;
   readonly #credentials = new CredentialIndex();
   #limits: LimitsByProject = new Map();
   /** The result of `backupGroupsOf` for each project. */
@@ -109,6 +117,7 @@ export class IncrementalModel {
     for (const machine of changed.machines) this.#readMachine(snapshot, machine);
     this.#readFiles(snapshot, changed.files);
     for (const name of changed.units) this.#readUnit(snapshot, name);
+    this.#readFormat(snapshot, changed.units);
     // A stored failure of a rolling update affects which file its units get.
     for (const name of changed.changes)
       for (const unit of [name, ...this.#instances.of(name)]) this.#readUnit(snapshot, unit);
@@ -125,6 +134,7 @@ export class IncrementalModel {
       this.#readPlacesOn(snapshot, name, machines);
       this.#dirtyFailures.add(name);
     }
+    this.#readFollowed(snapshot);
     for (const credential of changed.credentials)
       for (const name of this.#credentials.usersOf(credential)) this.#dirty.add(name);
     this.#readLimits(snapshot);
@@ -174,6 +184,22 @@ export class IncrementalModel {
     }
     for (const id of [...before.machines, ...this.#unreadableRecords.machines])
       this.#updateAbsence(id);
+  }
+
+  /** The end of an upgrade makes units stateful without changing their records. */
+  #readFormat(snapshot: ClusterSnapshot, read: ReadonlySet<string>): void {
+    if (isUpgraded(snapshot) === this.#isUpgraded) return;
+    this.#isUpgraded = isUpgraded(snapshot);
+    for (const name of snapshot.units.keys()) if (!read.has(name)) this.#readUnit(snapshot, name);
+  }
+
+  #readFollowed(snapshot: ClusterSnapshot): void {
+    if (this.#dirty.size === 0) return;
+    for (const name of this.#affinity.refresh()) this.#markDirty(name);
+    const before = this.#followed;
+    const followers = this.#isUpgraded ? this.#statefulFollowers : [];
+    this.#followed = unitsFollowedBy(followers, (name) => this.#affinity.of(name));
+    for (const name of this.#followed.symmetricDifference(before)) this.#readUnit(snapshot, name);
   }
 
   #readPolicy({ policy }: ClusterSnapshot): void {
@@ -285,14 +311,21 @@ export class IncrementalModel {
     if (template !== null) this.#instances.set(template, name, unit !== undefined);
     const present = unit === undefined ? undefined : withAssignedFileHash(unit, snapshot);
     const read = present && readUnitSpec(present, snapshot, this.#cache);
-    this.#readPending(snapshot, name);
+    const own = typeof read === 'object' ? read : undefined;
+    const next = this.#readPending(snapshot, name);
+    const hasData = own !== undefined && isStatefulDuringUpdate(snapshot, own, next);
+    const follows = (own?.requirements.machineOf.length ?? 0) > 0;
+    toggle(this.#statefulFollowers, name, hasData && follows && snapshot.pins.has(name));
+    if (next !== undefined) {
+      const reason = this.#pinReason(name, hasData && isStateful(snapshot, next));
+      this.#pending.set(name, withPinReason(next, reason));
+    }
     if (unit === undefined) this.#cache.delete(name);
     if (typeof read === 'string') this.#unreadableFiles.set(name, read);
     else this.#unreadableFiles.delete(name);
     this.#updateUnreadable(name);
     this.#markDirty(name);
-    const spec =
-      typeof read === 'object' ? withNewStickyOption(this.#pending.get(name), read) : undefined;
+    const spec = own && withPinReason(own, this.#pinReason(name, hasData));
     // Skip a unit with an unchanged spec, unless its copies may differ in a rolling update.
     const isSame = spec !== undefined && spec === this.#specs.get(name);
     if (isSame && unit?.rolling === undefined) return;
@@ -300,17 +333,22 @@ export class IncrementalModel {
     this.#readPlaces(snapshot, name);
   }
 
-  #readPending(snapshot: ClusterSnapshot, name: string): void {
+  #pinReason(name: string, hasData: boolean): PinReason {
+    if (hasData) return 'data';
+    return this.#followed.has(name) ? 'followers' : null;
+  }
+
+  /** Returns the new spec of a unit that waits for its turn. Of other units, it forgets that spec. */
+  #readPending(snapshot: ClusterSnapshot, name: string): UnitSpec | undefined {
     const unit = snapshot.units.get(name);
     const next =
       unit !== undefined && hasCopyAwaitingTurn(unit, snapshot)
         ? readUnitSpec(unit, snapshot, this.#pendingCache)
         : undefined;
-    if (typeof next === 'object') this.#pending.set(name, next);
-    else {
-      this.#pending.delete(name);
-      this.#pendingCache.delete(name);
-    }
+    if (typeof next === 'object') return next;
+    this.#pending.delete(name);
+    this.#pendingCache.delete(name);
+    return undefined;
   }
 
   #readPlaces(snapshot: ClusterSnapshot, name: string): void {

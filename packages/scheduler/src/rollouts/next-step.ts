@@ -54,13 +54,13 @@ import {
 } from '@muster/core/projects/pending-writes';
 import type { DueUnitWrite } from '@muster/core/projects/pending-writes';
 import { findUndeclaredPortHolders } from '@muster/core/projects/port-holders';
+import { pinWriteBeforeDestroy } from '@muster/core/projects/destroyed-data';
 import { pinsOfRenamedUnits } from '@muster/core/projects/renamed-units';
 import { findRolloutBlockers } from '@muster/core/projects/rollout-blockers';
 import { unitsWaitingForOrder } from '@muster/core/projects/rollout-order';
 import { rolloutScope } from '@muster/core/projects/rollout-scope';
 import type { RolloutScope } from '@muster/core/projects/rollout-scope';
 import { removalProgress, unitProgress } from '@muster/core/projects/unit-progress';
-import { pinnedTagsIn } from '@muster/core/quadlet/pinned-images';
 import { isServing } from '@muster/core/status/condition';
 import {
   isInUnfinishedChange,
@@ -155,26 +155,13 @@ function destroyingStep(
   going: readonly Unit[],
   at: number,
 ): RolloutWrite | null {
-  const owned = going.flatMap((unit) => dataOwnerWrite(snapshot, project.name, unit));
+  const owned = going.flatMap((unit) => pinWriteBeforeDestroy(snapshot, unit, project.name));
   if (owned.length > 0) return { type: 'homes', project, writes: owned };
   const destroyedBy = { ...origin, at };
   const writes = going.map(({ name, modRevision }) => {
     return { name, expect: modRevision, set: null, destroyedBy };
   });
   return writes.length > 0 ? { type: 'units', project, writes } : null;
-}
-
-/** Notes in a sticky unit's pin whose data stay behind, before the unit is destroyed. */
-function dataOwnerWrite(snapshot: ClusterSnapshot, project: string, unit: Unit): StickyPinWrite[] {
-  const pin = snapshot.pins.get(unit.name);
-  if (pin === undefined) return [];
-  const { data } = unitFactsIn(snapshot, unit.name, unit.hash);
-  const pinnedTags = pinnedTagsIn(snapshot.files.get(unit.hash));
-  const areTagsNoted = (pin.pinnedTags ?? []).join() === pinnedTags.join();
-  const isNoted = pin.project === project && pin.data?.join() === data.join();
-  if (areTagsNoted && (data.length === 0 || isNoted)) return [];
-  const noted = { ...pin, project, data, ...(!areTagsNoted && { pinnedTags }) };
-  return [{ unit: unit.name, pin: noted, expect: pin.modRevision }];
 }
 
 /** Runs are forgotten only when all units have ended, or the end of a run would be stored again. */

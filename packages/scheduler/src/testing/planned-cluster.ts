@@ -70,6 +70,7 @@ export class PlannedCluster {
   readonly maintenance = new Map<string, Maintenance>();
   readonly limits = new Map<string, StoredLimits>();
   readonly updateGroups = new Map<string, UpdateGroup>();
+  format = storeFormat;
   lastCordon = 0;
   /** These three come from the last plan. A new leader has none of them. */
   relocations: Plan['relocations'] = new Map();
@@ -237,7 +238,7 @@ export class PlannedCluster {
       states,
       corrupt: [...corrupt],
       clusterId: 'test',
-      format: storeFormat,
+      format: this.format,
       runningReleases: new Map(),
       fileRevisions: new Map(),
       settings: this.settings,

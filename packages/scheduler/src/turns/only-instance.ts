@@ -36,7 +36,7 @@ export function chooseRestartStrategy(
   if (requirements.check === null || amount === 0 || isAnotherUp(model, next, host)) return null;
   if (requirements.isGlobal) return inPlace('it is global');
   if (isDefault !== true) return inPlace('its MaxUnavailable= lets it be down');
-  const own = reasonToStay(model, next, host) ?? dataReason(model, name, present);
+  const own = dataReason(model, name, present) ?? reasonToStay(model, next, host);
   if (own !== null) return inPlace(`it ${own}`);
   const group = updatedAffinityGroupOf(model, next, host);
   // Moving this unit would also move its peer, which the change should not interrupt.
@@ -103,6 +103,8 @@ function isAnotherUp(model: Model, { name, requirements }: UnitSpec, host: Host)
 function reasonToStay(model: Model, unit: UnitSpec, host: Host): string | null {
   const { name, requirements, endsWhenDone, hash } = unit;
   const { snapshot, hosts, unreadableUnits } = model;
+  const data = dataReason(model, name, hash);
+  if (data !== null) return data;
   if (moveOrderFor([unit]) === 'stop-first') return 'must not run twice';
   if (requirements.machineId !== null) return `has MachineID=${requirements.machineId}`;
   if (unreadableUnits.has(name)) return 'cannot be read';
@@ -112,8 +114,7 @@ function reasonToStay(model: Model, unit: UnitSpec, host: Host): string | null {
   const stray = [...(snapshot.states.get(name)?.keys() ?? [])].find(
     (machine) => machine !== host.id && !isSchedulable(hosts.get(machine)),
   );
-  if (stray !== undefined) return `has an old copy on ${stray}, where musterd was stopped`;
-  return dataReason(model, name, hash);
+  return stray === undefined ? null : `has an old copy on ${stray}, where musterd was stopped`;
 }
 
 function dataReason({ snapshot }: Model, name: string, hash: string): string | null {

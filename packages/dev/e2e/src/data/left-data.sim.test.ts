@@ -1,5 +1,6 @@
 import { planMetadata } from '@muster/control/machines/plan-metadata';
 import { renderLeftData } from '@muster/control/render/left-data';
+import { destroyUnits } from '@muster/control/units/destroy-units';
 import { createExplainer } from '@muster/scheduler/explain/explainer';
 import { ProjectCluster, service } from '../projects/project-cluster.ts';
 
@@ -18,19 +19,15 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.stop());
 
-test('an apply that moves a unit warns, and its old data are listed afterwards', async () => {
+test('an apply that asks for another machine stops a stateful unit, and says so', async () => {
   await cluster.apply({ units: [db('MachineID=m1')] });
-  expect(await planText({ units: [db('MachineID=m2\nSticky=no')] })).not.toContain(
-    'without its data',
-  );
+  const stops = 'it stops, because it has to stay with its data';
+  expect(await planText({ units: [db('MachineID=m2\nSticky=no')] })).not.toContain(stops);
   const units = [db('MachineID=m2')];
-  expect(await planText({ units })).toMatch(/starts on \S+ without its data, .* in \/var\/lib\/db/);
-  expect(await leftData()).toEqual([]);
+  expect(await planText({ units })).toContain(stops);
   await cluster.apply({ units });
   await cluster.clock.advance(10_000);
-  expect(await leftData()).toMatchObject([
-    { unit: 'db.service', machine: 'm1', paths: ['/var/lib/db'] },
-  ]);
+  expect(await cluster.machine(2).up()).toEqual([]);
 });
 
 test('a unit that gets its directory with a move has left no data', async () => {
@@ -44,24 +41,22 @@ test('a unit that gets its directory with a move has left no data', async () => 
   expect(await leftData()).toEqual([]);
 });
 
-test('a plan warns of a dropped directory, a destroyed unit and one that follows another', async () => {
+test('a plan says that the data of a destroyed unit stay', async () => {
   await cluster.apply({ units: [db('')] });
-  expect(await planText({ units: [db('', 'new')] })).toContain(
-    'no longer uses its data in /var/lib/db',
-  );
-  expect(await planText({ units: [db('', 'db new')] })).not.toContain('no longer uses');
-  expect(await planText({ destroy: true })).toMatch(/its data stay on \S+ in \/var\/lib\/db/);
-  await cluster.byHand(service('anchor', 'v1', 'MachineID=m1'));
-  await cluster.apply({ units: [db('MachineOf=anchor.service')] });
-  const anchor = service('anchor', 'v1', 'MachineID=m2');
-  expect((await cluster.plan({ units: [anchor], adopt: true }, 'other')).others).toMatchObject([
-    { reason: expect.stringContaining('without its data') },
-  ]);
+  expect(await planText({ destroy: true })).toMatch(/its data stay on \S+, and only a unit/);
+});
+
+test('a unit that is renamed by hand returns to its data', async () => {
+  await cluster.byHand(db('MachineID=m2'));
+  await destroyUnits(cluster.machine(1).registry.units, ['db.service'], { by: 'operator' });
+  await cluster.clock.advance(5000);
+  await cluster.byHand({ ...db(''), name: 'store.service' });
+  expect(await cluster.machine(2).up()).toEqual(['store.service']);
 });
 
 test.each([
   ['Sticky=yes', ['it stops, because it has to stay with its data']],
-  ['', ['without its data']],
+  ['', ['it stops, because it has to stay with its data']],
   ['Sticky=no', []],
 ])('a change of metadata under a unit with "%s"', async (fleet, texts) => {
   for (const machine of ['m1', 'm2']) {
@@ -92,7 +87,7 @@ test('unchanged followers join and leave a backup group without a restart', asyn
     project: 'shop',
     paths: ['/var/lib/db'],
   });
-  await cluster.apply({ units: [db('Sticky=yes'), web] });
+  await cluster.apply({ units: [db('Sticky=yes\nBackup=no'), web] });
   expect(await groupOfWeb()).toBeUndefined();
   expect(jobsOfWeb()).toBe(1);
 });

@@ -1,4 +1,3 @@
-import { shortList } from '@muster/core/text/first-few';
 import type { DrainProgressBody } from '@muster/protocol/bodies';
 import { labelAndEscape } from './machine-label.ts';
 import { formatTable } from './table.ts';
@@ -12,11 +11,8 @@ export function drainPlanLines(
   const order = ['moves', 'goes', 'waits', 'held', 'failed', 'stays'];
   const rows = units
     .toSorted((a, b) => order.indexOf(a.type) - order.indexOf(b.type))
-    .map(({ unit, type, to, order: how, reason, runsAgain, leavesData }) => {
-      const data = leavesData && `its data stay behind in ${shortList(leavesData)}`;
-      const note = [reason, data, runsAgain === true ? repetition(to) : null]
-        .filter(Boolean)
-        .join('; ');
+    .map(({ unit, type, to, order: how, reason, runsAgain }) => {
+      const note = [reason, runsAgain === true ? repetition(to) : null].filter(Boolean).join('; ');
       return [unit, to === null ? '-' : nameOf(to), how ?? type, labelAndEscape(note, nameOf)];
     });
   return formatTable(['UNIT', 'TO', 'ORDER', 'NOTE'], rows, false);

@@ -1,7 +1,6 @@
 import { checkUnitFile } from '@muster/core/lint/check-unit-file';
 import { companionWarnings, onceJobMisuses } from '@muster/core/options/companions';
 import type { CompanionUnit } from '@muster/core/options/companions';
-import { withoutSettledDataWarnings } from '@muster/core/options/implied-placement';
 import { parseRequirements, unknownOptionWarnings } from '@muster/core/options/requirements';
 import { UnitFileSyntaxError } from '@muster/core/runtime/errors';
 import { optionsWithLineNumbers, parseUnitFile } from '@muster/core/unit-file/parser';
@@ -55,7 +54,7 @@ export function verifyUnit(name: string, text: string, others: KnownOthers = {})
     });
     const refusals = [...problems, ...misuses].concat(others.podmanRefusal ?? []);
     const ownWarnings = [
-      ...withoutSettledDataWarnings(warnings, name, (unit) => findUnit(unit)?.file ?? null),
+      ...warnings,
       ...companionWarnings(file, name, findUnit),
       ...placementWarnings,
     ].filter((message) => !unknown.has(message) && !systemdRefusals.includes(message));

@@ -23,9 +23,6 @@ export async function downtimeLines(
     const names = down.map(({ unit }) => unit);
     if (names.length > 0)
       lines.push(`Down while ${nameOf(machine)} reboots: ${shortList(names, 20)}`);
-    const parted = units.filter(({ leavesData }) => leavesData).map(({ unit }) => unit);
-    if (parted.length > 0)
-      lines.push(`Moved off ${nameOf(machine)} without their data: ${shortList(parted, 20)}`);
   }
   if (machines.length > maxMachines)
     lines.push('`musterctl reboot --dry-run MACHINE` shows what is down while a machine reboots.');

@@ -51,10 +51,10 @@ export function keepUnitsTogether(
   };
   const tied = others.map((unit) => withFleetOption(unit, 'MachineOf', peersOf(unit)));
 
-  // A sticky unit cannot follow a target that fails over.
+  // The leader pins the target in any case. Stored targets have this line, and must not change.
   const hasData = tied.some((unit) => {
-    const { isSticky, machineOf } = parseRequirements(unit, unit.name).requirements;
-    return isSticky && machineOf.length > 0;
+    const { stickyOption, machineOf } = parseRequirements(unit, unit.name).requirements;
+    return stickyOption === true && machineOf.length > 0;
   });
   const target = units.find((unit) => unit.name === name) ?? defaultTarget(name, path);
   return [...tied, withFleetOption(target, 'Sticky', hasData ? ['yes'] : [])].sort((a, b) =>

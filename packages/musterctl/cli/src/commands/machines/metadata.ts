@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
+import { escapeControls } from '@muster/core/text/printable';
 import { UsageError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { findMachine } from '@muster/cli-base/connection/find-machine';
-import { yesOption } from '@muster/cli-base/output/confirm';
+import { confirm, yesOption } from '@muster/cli-base/output/confirm';
 import type { ConfirmOptions } from '@muster/cli-base/output/confirm';
-import { confirmDataWarnings } from '@muster/cli-base/output/left-data';
 import { machineLabel } from '@muster/cli-base/output/machine-label';
 import { textFormatOption } from '@muster/cli-base/output/print-data';
 
@@ -42,8 +42,9 @@ async function patch(
   const client = connect();
   const id = await findMachine(client, machine);
   const plan = await client.metadataPlan(id, change);
-  const warnings = plan.warnings.map(({ unit, message }) => `${unit}: ${message}`);
-  await confirmDataWarnings(terminal, options, warnings);
+  for (const { unit, message } of plan.warnings)
+    terminal.printError(escapeControls(`warning: ${unit}: ${message}`));
+  if (plan.warnings.length > 0 && terminal.canPrompt) await confirm(terminal, options, 'Go on?');
   const { metadata, isPresent } = await client.patchMetadata(id, change);
   const shown = Object.entries(metadata).map(([key, value]) =>
     value === null ? `${key} removed` : `${key}=${value}`,

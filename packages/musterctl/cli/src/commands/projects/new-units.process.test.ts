@@ -131,14 +131,3 @@ test('units in subfolders are named, with or without units at the top', async ()
   writeFiles(cli().dir, { 'my db/muster.yaml': 'project: db\n' });
   expect((await run('lint .')).err).not.toContain(warning);
 });
-
-test('a volume gets a warning only once the sticky target is removed', async () => {
-  await runNew({ 'db.container': `[Container]\nImage=localhost/db\nVolume=db:/db\n${enabled}` });
-  const warnings = async (): Promise<boolean[]> =>
-    [await run('lint .'), await cli().musterctl('plan', '.')].map(({ out, err }) =>
-      (out + err).includes('elsewhere it begins empty'),
-    );
-  expect(await warnings()).toEqual([false, false]);
-  rmSync(pathOf('home-together.target'));
-  expect(await warnings()).toEqual([true, true]);
-});

@@ -1,0 +1,116 @@
+import { currentFactsOf, currentFileOf, unitsTiedTo } from '@muster/core/data/directories';
+import type { UnitsWithFiles } from '@muster/core/data/directories';
+import { isBackupTurnedOff } from '@muster/core/options/backup';
+import { isManagedDataMount, localDataMounts } from '@muster/core/options/sticky';
+import { groupBy } from '@muster/core/runtime/group-by';
+import { shortList } from '@muster/core/text/first-few';
+import { parseUnitName, templateOf, templateOrName } from '@muster/core/unit-file/unit-name';
+import { dataLocationOf, isUsedByOther, leftDataHarms } from '../units/data-harms.ts';
+import type { Harm } from '../units/harms.ts';
+import { pinnedMachineName } from '../render/left-data.ts';
+import type { RevisionDraft } from './draft.ts';
+
+/** Returns the units that get a new file, without templates, whose instances get it too. */
+function unitsWithNewFile({ due }: RevisionDraft): RevisionDraft['due'] {
+  return due.filter(
+    ({ name, hash, current }) => current?.hash !== hash && !parseUnitName(name).isTemplate,
+  );
+}
+
+function contentOf({ next, wanted }: RevisionDraft): UnitsWithFiles {
+  return { units: next.units, files: wanted.files };
+}
+
+/** A file of an earlier revision only warns, because reverting a commit is how a sync rolls back. */
+export function changedDirectoryHarms(draft: RevisionDraft): Harm[] {
+  const { snapshot, project, next } = draft;
+  const earlier = [...(snapshot.projectRevisions.get(project.name)?.values() ?? [])];
+  const changed = unitsWithNewFile(draft).map(({ name }) => name);
+  return leftDataHarms(snapshot, contentOf(draft), changed).map((harm) => {
+    const hash = next.units.get(harm.unit)?.hash;
+    return {
+      ...harm,
+      isDeployed: earlier.some(({ units }) => units.get(harm.unit)?.hash === hash),
+    };
+  });
+}
+
+/**
+ * Finds a new stateful unit that begins empty while the same change drops one whose data nobody
+ * takes over. That is what a rename looks like if the directory is named after the unit.
+ */
+export function renamedDirectoryHarms(draft: RevisionDraft): Harm[] {
+  const { snapshot, last, next, pins, predecessors } = draft;
+  const after = contentOf(draft);
+  const [left] = [...next.dropped.keys()]
+    .filter((unit) => last?.units.has(unit) === true && !predecessors.has(unit))
+    .filter((unit) => !next.units.has(templateOf(unit) ?? ''))
+    .flatMap((unit) => {
+      const [facts, location] = [currentFactsOf(snapshot, unit), dataLocationOf(snapshot, unit)];
+      if (!facts.isSticky || location === null) return [];
+      const paths = facts.data.filter((path) => !isUsedByOther(after, unit, path));
+      const place = `${shortList(paths)} on ${pinnedMachineName(snapshot, location)}`;
+      return paths.length === 0 ? [] : { unit, place };
+    });
+  if (left === undefined) return [];
+
+  return unitsWithNewFile(draft).flatMap(({ name: unit, desiredState }) => {
+    const isKnown = snapshot.units.has(templateOrName(unit)) || snapshot.pins.has(unit);
+    if (isKnown || pins.has(unit) || desiredState === 'inactive') return [];
+    const { isSticky, data } = currentFactsOf(after, unit);
+    const empty = isSticky ? data.filter((path) => !isUsedByOther(snapshot, unit, path)) : [];
+    if (empty.length === 0) return [];
+    const message = `it would start with an empty ${shortList(empty)}, while the data of ${left.unit} stay in ${left.place}: for a rename, write out that old name in its file. If the two are unrelated, remove ${left.unit} in a deploy of its own`;
+    return { unit, message, consent: 'Sticky=no' };
+  });
+}
+
+/** Finds new paths of the host that may be a local disk or shared storage, which only the user knows. */
+export function undecidedPathHarms(draft: RevisionDraft): Harm[] {
+  const { snapshot } = draft;
+  const own = contentOf(draft);
+  const undecided = unitsWithNewFile(draft).filter(({ name, desiredState }) => {
+    const facts = currentFactsOf(own, name);
+    const isImplied = facts.isSticky && facts.requirements.stickyOption === undefined;
+    return isImplied && desiredState !== 'inactive';
+  });
+  if (undecided.length === 0) return [];
+
+  const after = {
+    units: new Map([...snapshot.units, ...own.units]),
+    files: new Map([...snapshot.files, ...own.files]),
+  };
+  const staysAnyway = (unit: string): boolean => {
+    const { isSticky, stickyOption, machineId } = currentFactsOf(after, unit).requirements;
+    if (machineId !== null || stickyOption === true || snapshot.pins.has(unit)) return true;
+    return isSticky && localDataMounts(currentFileOf(after, unit), unit).some(isManagedDataMount);
+  };
+  const templates = groupBy(undecided, ({ name }) => templateOrName(name));
+  return [...templates].flatMap(([template, [{ name: unit }]]) => {
+    const deployed = [unit, template].flatMap((name) =>
+      localDataMounts(currentFileOf(snapshot, name), unit).map(({ source }) => source),
+    );
+    const added = localDataMounts(currentFileOf(own, unit), unit)
+      .filter(({ source }) => !deployed.includes(source))
+      .map(({ option }) => option);
+    if (added.length === 0 || staysAnyway(unit) || unitsTiedTo(after, unit).some(staysAnyway))
+      return [];
+    const message = `muster cannot tell whether every machine has the data of ${shortList(added)}: if they are on a local disk, add Sticky=yes. Otherwise the unit may start on any machine`;
+    return { unit, message, consent: 'Sticky=no' };
+  });
+}
+
+/** Finds the units, also renamed ones, that lose their `Backup=` and are in no other unit's backup. */
+export function endedBackupHarms(draft: RevisionDraft): Harm[] {
+  const { snapshot, pins } = draft;
+  const after = contentOf(draft);
+  return unitsWithNewFile(draft).flatMap(({ name: unit }) => {
+    const names = [unit, ...(pins.get(unit)?.inheritedFrom ?? [])];
+    if (!names.some((name) => currentFactsOf(snapshot, name).backup !== null)) return [];
+    const isDecided =
+      isBackupTurnedOff(currentFileOf(after, unit)) ||
+      unitsTiedTo(after, unit).some((name) => currentFactsOf(after, name).backup !== null);
+    const message = 'its backups would end, and a restore needs Backup= too: keep that line';
+    return isDecided ? [] : { unit, message, consent: 'Backup=no' };
+  });
+}

@@ -1,0 +1,26 @@
+import { firstFewSentences } from '@muster/core/text/first-few';
+
+/**
+ * A finding that a change would lose data, expose something, or silently not take effect. It refuses
+ * the change whether or not anybody reads the output, so it has to say how to consent in the file.
+ */
+export interface Harm {
+  readonly unit: string;
+  /** What would happen, and how to avoid it. */
+  readonly message: string;
+  /** The line with which the file accepts it. */
+  readonly consent: string;
+  /** The same has been deployed before. It then only warns, so that it blocks no urgent fix. */
+  readonly isDeployed?: boolean;
+}
+
+export function describeHarm({ message, consent }: Harm): string {
+  return `${message}. To accept that, add ${consent} to [X-Fleet]`;
+}
+
+export function harmRefusals(harms: readonly Harm[]): string[] {
+  return firstFewSentences(
+    harms.filter(({ isDeployed }) => isDeployed !== true),
+    (harm) => `${harm.unit}: ${describeHarm(harm)}`,
+  );
+}

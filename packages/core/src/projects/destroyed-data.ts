@@ -1,0 +1,64 @@
+import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import type { StickyPinWrite } from '../interfaces/unit-registry.ts';
+import type { StickyPin } from '../model/pin.ts';
+import type { Unit } from '../model/unit.ts';
+import { pinnedTagsIn } from '../quadlet/pinned-images.ts';
+import { unitFactsIn } from '../unit-facts/unit-facts.ts';
+import { templateOrName } from '../unit-file/unit-name.ts';
+
+/** Notes in a sticky unit's pin which data stay behind, and whose they are. */
+export function pinWriteBeforeDestroy(
+  snapshot: ClusterSnapshot,
+  unit: Unit,
+  project: string | undefined,
+): StickyPinWrite[] {
+  const pin = snapshot.pins.get(unit.name);
+  if (pin === undefined) return [];
+  const { data } = unitFactsIn(snapshot, unit.name, unit.hash);
+  const pinnedTags = pinnedTagsIn(snapshot.files.get(unit.hash));
+  const areTagsNoted = (pin.pinnedTags ?? []).join() === pinnedTags.join();
+  const isNoted = pin.project === project && pin.data?.join() === data.join();
+  if (areTagsNoted && (data.length === 0 || isNoted)) return [];
+  const { project: _former, ...kept } = pin;
+  const noted = {
+    ...kept,
+    ...(project && { project }),
+    data,
+    ...(!areTagsNoted && { pinnedTags }),
+  };
+  return [{ unit: unit.name, pin: noted, expect: pin.modRevision }];
+}
+
+/**
+ * Returns the pin of the destroyed unit whose data a new unit uses, as after a rename by hand or in
+ * two deploys. Instances of one template have separate data, and so have separate projects.
+ */
+export function pinOfDestroyedOwner(snapshot: ClusterSnapshot, name: string): StickyPin | null {
+  const unit = snapshot.units.get(name);
+  const paths = unit === undefined ? [] : unitFactsIn(snapshot, name, unit.hash).data;
+  const latest = paths
+    .flatMap((path) => pinsByPath(snapshot).get(path) ?? [])
+    .filter((pin) => templateOrName(pin.unit) !== templateOrName(name))
+    .filter((pin) => snapshot.units.has(pin.unit) || pin.project === unit?.project?.name)
+    .sort((a, b) => b.modRevision - a.modRevision);
+  // Data that a unit is using are newer than those that another one has left.
+  return latest.some((pin) => snapshot.units.has(pin.unit)) ? null : (latest[0] ?? null);
+}
+
+type PinsByPath = ReadonlyMap<string, readonly StickyPin[]>;
+
+/** The scheduler asks for each pair of a unit and a machine, so the index is cached. */
+const cache = new WeakMap<ClusterSnapshot, { revision: number; index: PinsByPath }>();
+
+function pinsByPath(snapshot: ClusterSnapshot): PinsByPath {
+  const cached = cache.get(snapshot);
+  if (cached?.revision === snapshot.revision) return cached.index;
+  const index = new Map<string, StickyPin[]>();
+  for (const pin of snapshot.pins.values()) {
+    const hash = snapshot.units.get(pin.unit)?.hash;
+    const paths = hash === undefined ? pin.data : unitFactsIn(snapshot, pin.unit, hash).data;
+    for (const path of paths ?? []) index.getOrInsert(path, []).push(pin);
+  }
+  cache.set(snapshot, { revision: snapshot.revision, index });
+  return index;
+}
