@@ -43,7 +43,7 @@ export function describeStepsToLimits(snapshot: ClusterSnapshot, limits: Project
   ].filter((step) => typeof step === 'string' && step !== '');
 
   return [
-    `project ${project} exists, and its units are not sandboxed. These steps keep its secrets and the data of its units with Sticky=yes, but it is down from the destroy to the apply:`,
+    `project ${project} exists, and its units are not sandboxed. These steps keep its secrets and the data of its stateful units, but it is down from the destroy to the apply:`,
     ...steps.map((step, index) => `  ${index + 1}. ${step}`),
   ].join('\n');
 }

@@ -113,7 +113,7 @@ async function stopUnits(
     );
 }
 
-/** Asks every machine, because no record says where units without `Sticky=yes` have left files. */
+/** Asks every machine, because no record says where units with `Sticky=no` have left files. */
 async function removeData(
   context: RemovalContext,
   view: ClusterView,

@@ -43,7 +43,7 @@ export const errorCodes = {
   'restore-held': [409, 'The cluster was restored, and no unit changes before `accept`.'],
   kept: [409, 'The unit is unmanaged and has another file, and `replace` is not set.'],
   'in-use': [409, 'The secret or the limits are still in use.'],
-  'leaves-data': [409, 'A unit has `Sticky=yes`, and `leaveData` is not set.'],
+  'leaves-data': [409, 'A unit is stateful, and `leaveData` is not set.'],
   refused: [
     409,
     'The request would take units or hosts from others, destroy too many units, or exceed a limit.',

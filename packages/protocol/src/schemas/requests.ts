@@ -178,7 +178,7 @@ export const drainRequest = namedRequest('DrainRequest', {
 
 export const moveRequest = namedRequest('MoveRequest', {
   machine: machineId,
-  leaveData: optionalBoolean('Also moves units with `Sticky=yes`. Their data stays behind.'),
+  leaveData: optionalBoolean('Also moves stateful units. Their data stays behind.'),
   unchangedSince: optionalUint(
     'For stopped units whose data were copied. Refuses the move if one was written after this revision. They never go back by themselves.',
   ),

@@ -5,7 +5,7 @@ const knownErrors = [
       /\bEROFS\b|read-only file system|SQLITE_(?:READONLY|CANTOPEN)|readonly database|unable to open (?:the )?database file|unable to open connection to local database/i,
     hint: [
       'hint: It seems to write to a read-only folder, such as that of Files=. /tmp is writable, but not kept.',
-      '      For data, run one instance with StateDirectory=NAME and Sticky=yes, and write to /var/lib/NAME.',
+      '      For data, run one instance with StateDirectory=NAME, and write to /var/lib/NAME.',
     ],
   },
   {
