@@ -4,7 +4,7 @@ import type { StickyPin } from '../model/pin.ts';
 import type { Unit } from '../model/unit.ts';
 import { pinnedTagsIn } from '../quadlet/pinned-images.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
-import { templateOrName } from '../unit-file/unit-name.ts';
+import { parseUnitName, templateOrName } from '../unit-file/unit-name.ts';
 
 /** Notes in a sticky unit's pin which data stay behind, and whose they are. */
 export function pinWriteBeforeDestroy(
@@ -31,15 +31,18 @@ export function pinWriteBeforeDestroy(
 
 /**
  * Returns the pin of the destroyed unit whose data a new unit uses, as after a rename by hand or in
- * two deploys. Instances of one template have separate data, and so have separate projects.
+ * two deploys. Each instance and each project has its own data, even under the same path.
  */
 export function pinOfDestroyedOwner(snapshot: ClusterSnapshot, name: string): StickyPin | null {
   const unit = snapshot.units.get(name);
   const paths = unit === undefined ? [] : unitFactsIn(snapshot, name, unit.hash).data;
+  const isFormerOwner = (pin: StickyPin): boolean =>
+    pin.project === unit?.project?.name &&
+    parseUnitName(pin.unit).instance === parseUnitName(name).instance;
   const latest = paths
     .flatMap((path) => pinsByPath(snapshot).get(path) ?? [])
     .filter((pin) => templateOrName(pin.unit) !== templateOrName(name))
-    .filter((pin) => snapshot.units.has(pin.unit) || pin.project === unit?.project?.name)
+    .filter((pin) => snapshot.units.has(pin.unit) || isFormerOwner(pin))
     .sort((a, b) => b.modRevision - a.modRevision);
   // Data that a unit is using are newer than those that another one has left.
   return latest.some((pin) => snapshot.units.has(pin.unit)) ? null : (latest[0] ?? null);

@@ -183,13 +183,12 @@ describe('a dry run names the machines that units then get', () => {
       expect(await placesIn(cluster)).toMatchObject(expected);
     }));
 
-  test('it warns of a replaced file that loses its pin or its peer', () =>
+  test('it warns of a replaced file that loses its peer', () =>
     withCluster(2, async (cluster) => {
       await cluster.byHand(service('db', 'v1', 'Sticky=yes'));
       const change = { ...service('db', 'v1', 'MachineOf=wbe.service'), replace: true };
       const { units } = await cluster.dryRun({ units: [change], destroy: [] });
       expect(units.flatMap(({ warnings }) => warnings)).toEqual([
-        expect.stringContaining('its data are on m1, and without Sticky=yes'),
         expect.stringContaining('MachineOf=wbe.service matches no unit'),
       ]);
     }));

@@ -31,13 +31,13 @@ describe('the instances of a route', () => {
     units: template('web', count, 'v1', `${fleet}\n[Service]\nStateDirectory=${directory}`),
   });
 
-  test('get a warning about their state directory, also when one is added', async () => {
-    const warning = expect.stringMatching(/\/var\/lib\/uploads.*one instance.*object storage/);
+  test('are refused for their state directory, and then get a warning', async () => {
+    const message = expect.stringMatching(/\/var\/lib\/uploads.*one instance.*object storage/);
     const sticky = `${route}\nSticky=yes`;
-    expect(await warnings(web(2, sticky), split)).toEqual([warning, warning]);
+    expect((await cluster.plan(web(2, sticky))).refusals).toEqual([message, message]);
 
-    await cluster.apply(web(1, sticky));
-    expect(await warnings(web(2, sticky), split)).toEqual([warning]);
+    await cluster.apply({ ...web(2, sticky), force: true });
+    expect(await warnings(web(3, sticky), split)).toEqual([message]);
   });
 
   test.each([
@@ -47,8 +47,9 @@ describe('the instances of a route', () => {
     ['each names its own directory', web(2, route, 'db-%i')],
     ['the data may be lost', web(2, `${route}\nSticky=no`)],
     ['they share a machine', web(2, `${route}\nMachineOf=db.service`)],
-  ])('get no warning if %s', async (_, { units = [] }) => {
-    expect(await warnings({ units: [service('db'), ...units] }, split)).toEqual([]);
+  ])('pass if %s', async (_, { units = [] }) => {
+    const plan = await cluster.plan({ units: [service('db'), ...units] });
+    expect(JSON.stringify(plan)).not.toMatch(split);
   });
 });
 

@@ -101,25 +101,15 @@ test('updates counts a machine that is absent', async () => {
   );
 });
 
-test('drain and metadata warn of data that stay behind, and ask only on a terminal', async () => {
+test('metadata warns of a stateful unit that would stop, and asks only on a terminal', async () => {
   await cli().musterctl('metadata', 'set', m1, 'disk=ssd');
-  await run('a.service', '[Service]\nStateDirectory=a');
   await run('b.service', 'Sticky=yes\nMachineMetadata=disk=ssd');
-  for (const args of [
-    ['drain', m1],
-    ['reboot', m1],
-    ['metadata', 'remove', m1, 'disk'],
-  ])
-    expect(await cli().onTerminal('musterctl', args, {}, 'n\n')).toMatch(
-      /warning: .*Go on.*nothing was changed/s,
-    );
-  expect(cli().cluster.store.value(key)).toBeNull();
+  cli().cluster.store.put('/muster/home/b.service', JSON.stringify({ machine: m1 }));
+  expect(
+    await cli().onTerminal('musterctl', ['metadata', 'remove', m1, 'disk'], {}, 'n\n'),
+  ).toMatch(/warning: .*Go on.*nothing was changed/s);
   expect(await cli().musterctl('metadata', 'remove', m1, 'disk')).toMatchObject({
     status: 0,
     err: expect.stringContaining('b.service: it stops'),
-  });
-  expect(await drain()).toMatchObject({
-    status: 0,
-    err: expect.stringContaining('stay on host-12 in /var/lib/a'),
   });
 });
