@@ -36,7 +36,7 @@ export function openInputInSandbox<T extends UnitOption>(
   if (input === undefined || path === undefined || !isProjectOwnedName(project, directory))
     return lines;
 
-  // The data are those of another unit, so this one needs no warning that it could lose them.
+  // The data are those of another unit, so they do not make this one stateful.
   const hasOwnData = lines.some(({ name }) => name === 'StateDirectory' || name === 'Sticky');
   const notSticky = { ...input, section: 'X-Fleet', name: 'Sticky', value: 'no' };
 
