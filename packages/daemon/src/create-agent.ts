@@ -7,7 +7,7 @@ import type { Log } from '@muster/core/runtime/log';
 import { linkSignals } from '@muster/core/runtime/signals';
 import { openStorageProbe } from '@muster/data/machine/ask-storage';
 import { readSnapshotSummary } from '@muster/data/machine/backup-records';
-import { BackedUpUnitStartMarkers } from '@muster/data/machine/start-markers';
+import { UnitStartMarkers } from '@muster/data/machine/start-markers';
 import { openUnitDataHost } from '@muster/data/machine/unit-data-host';
 import type { Config } from '@muster/host/config/config-model';
 import { writeFileAtomically } from '@muster/host/state-files/atomic-file';
@@ -94,7 +94,7 @@ function assembleAgent(
   const prober = new UnitHealthProber({ ...local, address, clock, log });
   const { offlineStart, keptFiles } = offline;
   const storage = openStorageProbe(log);
-  const emptyStarts = { markers: new BackedUpUnitStartMarkers(), storage, openView, clock, log };
+  const emptyStarts = { markers: new UnitStartMarkers(), storage, openView, clock, log };
   const host = openBundleMountHost(context);
   const mountPoints = new MountPointCleaner({ host, stateDirectory: config.state, clock, log });
   const agent = new Agent({

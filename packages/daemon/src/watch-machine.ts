@@ -11,7 +11,7 @@ import { readHaproxyVersion } from '@muster/host/machine/haproxy';
 import { BackupSupervisor } from '@muster/data/machine/backup-supervisor';
 import { DataCopyReporter } from '@muster/data/machine/copy-reporter';
 import { listDiskImages } from '@muster/data/machine/disk-images';
-import { BackedUpUnitStartMarkers } from '@muster/data/machine/start-markers';
+import { UnitStartMarkers } from '@muster/data/machine/start-markers';
 import { watchUfw } from '@muster/network/firewall/ufw-watch';
 import type { MachineSelfReport } from '@muster/registry/presence/presence-record';
 import { fallbackAddress, watchForAddressLoss } from '@muster/membership/address/watch-address';
@@ -132,7 +132,7 @@ async function publishDiskUse(
   if (running.config.agent.manager !== 'system') return;
   const diskImages = listDiskImages();
   if (!isDeepStrictEqual(diskImages, running.machine.diskImages)) update({ diskImages });
-  const uncheckedStarts = new BackedUpUnitStartMarkers().listUnchecked();
+  const uncheckedStarts = new UnitStartMarkers().listUnchecked();
   if (!isDeepStrictEqual(uncheckedStarts, running.machine.uncheckedStarts))
     update({ uncheckedStarts });
 }

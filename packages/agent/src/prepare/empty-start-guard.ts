@@ -1,8 +1,10 @@
 import { backupSecretOf } from '@muster/core/data/backup-job';
 import { backupUnitsOf } from '@muster/core/data/backup-names';
-import type { ClusterView } from '@muster/core/interfaces/cluster-view';
+import { directoryContains } from '@muster/core/data/directories';
+import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
 import { isHolder } from '@muster/core/model/assignment';
-import type { AwaitedData, BackupGroup } from '@muster/core/model/backup-group';
+import type { Assignment } from '@muster/core/model/assignment';
+import type { AwaitedData, BackupGroup, GuardedData } from '@muster/core/model/backup-group';
 import { backoffMs } from '@muster/core/runtime/backoff';
 import { tryOrNull } from '@muster/core/runtime/errors';
 import { Listeners } from '@muster/core/runtime/listeners';
@@ -25,15 +27,17 @@ export type LocalDataState = 'intact' | 'unmarked' | 'replaced' | 'lost' | 'new'
 /** The answer of a storage. `unset` means that it was not asked, as if the project has none. */
 export type StorageAnswer = 'empty' | 'snapshots' | 'silent' | 'unset';
 
-/** The notes that a machine keeps on disk about each unit with `Backup=`. */
+/** The notes that a machine keeps on disk about each backup group, and each other unit with data. */
 export interface StartMarkerStore {
-  inspect(group: BackupGroup): LocalDataState;
+  inspect(group: GuardedData): LocalDataState;
+  /** Whether one of the directories is missing or empty. */
+  lacksData(group: GuardedData): boolean;
   /** Whether the `replaced` directories are proven to be complete and current copies. */
   isCopy(group: BackupGroup): Promise<boolean>;
   /** Notes that the unit runs on its `intact` directories, which outdates all copies made so far. */
   markRunning(unit: string): void;
   /** Makes the present directories `intact`, and ends `isWaiting`. */
-  markStarted(group: BackupGroup): void;
+  markStarted(group: GuardedData): void;
   markWaiting(unit: string): void;
   isWaiting(unit: string): boolean;
   /** Notes the latest answer for a unit that starts empty. `empty` removes the note. */
@@ -62,18 +66,19 @@ export interface EmptyStartOptions extends ClockAndLog {
 const secretTimeoutMs = 30_000;
 
 /**
- * Keeps the members of a backup group from starting without their data if there is a backup. It
- * also withholds their first unit files, so that no socket, timer or dependency starts them. A
- * group that has its data needs neither etcd nor the storage.
+ * Keeps units from starting without their data, if this machine has had some or there is a backup.
+ * It also withholds their first unit files, so that no socket, timer or dependency starts them. The
+ * members of a backup group wait together, and any other unit is a group of its own. A group that
+ * has its data needs neither etcd nor the storage.
  */
 export class EmptyStartGuard implements Provider {
   readonly controller = this;
   readonly #options: EmptyStartOptions;
   readonly #loop: ReconcileLoop;
   readonly #stopped = new AbortController();
-  /** The units of this machine that belong to a backup group. */
+  /** The units of this machine that belong to a group. */
   #members: readonly UnitInput[] = [];
-  /** The groups that are held back, by their unit with `Backup=`. Each resolves when it may start. */
+  /** The groups that are held back, by `GuardedData.unit`. Each resolves when it may start. */
   readonly #holds = new Map<string, Promise<void>>();
   readonly #onWaiting = new Listeners();
   /** When to ask the storage again about each unchecked start, in ms on the boot clock. */
@@ -97,7 +102,9 @@ export class EmptyStartGuard implements Provider {
   }
 
   setUnits(units: readonly UnitInput[]): void {
-    this.#members = units.filter(({ assignment }) => assignment?.backup && isHolder(assignment));
+    this.#members = units.filter(
+      ({ assignment }) => assignment && isHolder(assignment) && groupIn(assignment),
+    );
     if (this.#members.length > 0) this.#loop.kick();
   }
 
@@ -111,7 +118,7 @@ export class EmptyStartGuard implements Provider {
 
   need({ unit, job }: UnitTask): PreparationStep | null {
     const input = this.#members.find((member) => member.unit === unit);
-    const group = input?.assignment?.backup;
+    const group = groupIn(input?.assignment);
     if (!input || !group || unit === backupUnitsOf(group.unit).job) return null;
     const mayBegin = job === 'start' || input.fileHash === null;
     if (job !== 'restart' && (!mayBegin || isRunningOrChanging(input.loaded))) return null;
@@ -129,7 +136,7 @@ export class EmptyStartGuard implements Provider {
     const report = (): void => {
       const isWaiting = this.#options.markers.isWaiting(unit);
       const awaitsData: AwaitedData = isWaiting ? { unit, needsRestore: true } : { unit };
-      progress({ awaitsData });
+      progress(isWaiting || this.#backupOf(unit) ? { awaitsData } : {});
     };
     const hold =
       this.#holds.get(unit) ?? this.#untilMayStart(unit).finally(() => this.#holds.delete(unit));
@@ -139,16 +146,21 @@ export class EmptyStartGuard implements Provider {
     progress({});
   }
 
-  /** Also returns if the group has left this machine, or has lost `Backup=`. */
+  /** Also returns if the group has left this machine, or no longer needs its data. */
   async #untilMayStart(unit: string): Promise<void> {
     const { markers } = this.#options;
     for (let group = this.#groupOf(unit); group; group = this.#groupOf(unit)) {
       if (this.#hasData(group)) return markers.markStarted(group);
-      const answer = await this.#findBackup(group);
+      const snapshot = await this.#readCluster(unit);
+      const backup = this.#backupOf(unit);
+      const hasVanished = this.#hasVanished(snapshot, group);
+      const answer = backup && !hasVanished ? await this.#findBackup(snapshot, backup) : 'empty';
       this.#stopped.signal.throwIfAborted();
       if (this.#groupOf(unit) === undefined || this.#hasData(group)) return;
       // Snapshots that were seen once are not forgotten because the storage is down now.
-      if (answer === 'empty' || (answer !== 'snapshots' && !markers.isWaiting(unit))) {
+      const hasSnapshots =
+        answer === 'snapshots' || (answer !== 'empty' && markers.isWaiting(unit));
+      if (!hasVanished && !hasSnapshots) {
         markers.noteAnswer(unit, answer);
         return markers.markStarted(group);
       }
@@ -158,13 +170,35 @@ export class EmptyStartGuard implements Provider {
     }
   }
 
-  async #findBackup(group: BackupGroup): Promise<StorageAnswer> {
-    const { storage, openView, clock } = this.#options;
-    const { signal } = this.#stopped;
-    const view = await openView();
-    const assignedAt = Math.max(...this.#revisionsOf(group.unit));
+  async #readCluster(unit: string): Promise<ClusterSnapshot> {
+    const view = await this.#options.openView();
+    const assignedAt = Math.max(...this.#revisionsOf(unit));
     while (view.snapshot().revision < assignedAt) await this.#sleep(50);
-    const { timers, credentials } = view.snapshot();
+    return view.snapshot();
+  }
+
+  /**
+   * The marker alone cannot tell. It vanishes with a wiped disk, and it outlasts a move, after which
+   * a user may bring the unit back without its data.
+   */
+  #hasVanished({ machineData }: ClusterSnapshot, group: GuardedData): boolean {
+    const { markers } = this.#options;
+    const machine = this.#assignmentsOf(group.unit)[0]?.machine ?? '';
+    const paths = (machineData.get(machine)?.filled ?? [])
+      .map(({ directory }) => directory)
+      .filter((filled) =>
+        group.paths.some((own) => directoryContains(filled, own) || directoryContains(own, filled)),
+      );
+    if (paths.length === 0) return false;
+    return markers.inspect(group) === 'lost' || markers.lacksData({ unit: group.unit, paths });
+  }
+
+  async #findBackup(
+    { timers, credentials }: ClusterSnapshot,
+    group: BackupGroup,
+  ): Promise<StorageAnswer> {
+    const { storage, clock } = this.#options;
+    const { signal } = this.#stopped;
     if (timers.get(backupUnitsOf(group.unit).timer)?.lastSuccess !== undefined) return 'snapshots';
     if (!credentials.has(backupSecretOf(group))) return 'unset';
     const deadline = clock.monotonic() + secretTimeoutMs;
@@ -179,7 +213,7 @@ export class EmptyStartGuard implements Provider {
    * Waits for a restore, for the return of a disk, or for a new assignment. Other data that appear
    * do not end the wait, because somebody may still be copying them.
    */
-  async #untilChange(group: BackupGroup): Promise<void> {
+  async #untilChange(group: GuardedData): Promise<void> {
     const before = this.#revisionsOf(group.unit).join();
     while (this.#revisionsOf(group.unit).join() === before) {
       if (this.#options.markers.inspect(group) === 'intact') return;
@@ -190,20 +224,22 @@ export class EmptyStartGuard implements Provider {
   async #updateMarkers(): Promise<void> {
     const { markers, log } = this.#options;
     for (const { unit, assignment, loaded } of this.#members) {
-      const group = assignment?.backup;
+      const group = groupIn(assignment);
+      const backup = assignment?.backup;
       if (group?.unit !== unit || this.#holds.has(unit)) continue;
       const state = markers.inspect(group);
       if (state === 'lost' || (state === 'new' && !isRunningOrChanging(loaded))) continue;
       // systemd creates a deleted directory again when it starts a unit by itself.
-      if (state === 'replaced' && !this.#hasStoppedMember(unit)) {
-        const isCopy = await markers.isCopy(group);
+      if (backup && state === 'replaced' && !this.#hasStoppedMember(unit)) {
+        const isCopy = await markers.isCopy(backup);
         // A restore may have marked the data meanwhile.
         if (markers.inspect(group) !== 'replaced') continue;
         if (!isCopy) markers.noteAnswer(unit, 'unset');
       }
       markers.markStarted(group);
       if (isRunningOrChanging(loaded)) markers.markRunning(unit);
-      this.#askAgain(group).catch((err: unknown) =>
+      if (backup === undefined) continue;
+      this.#askAgain(backup).catch((err: unknown) =>
         log.warn({ err, unit }, 'cannot note the answer of the storage'),
       );
     }
@@ -236,12 +272,16 @@ export class EmptyStartGuard implements Provider {
       );
   }
 
-  #hasData(group: BackupGroup): boolean {
+  #hasData(group: GuardedData): boolean {
     const state = this.#options.markers.inspect(group);
     return state !== 'lost' && state !== 'new';
   }
 
-  #groupOf(unit: string): BackupGroup | undefined {
+  #groupOf(unit: string): GuardedData | undefined {
+    return groupIn(this.#assignmentsOf(unit)[0]);
+  }
+
+  #backupOf(unit: string): BackupGroup | undefined {
     return this.#assignmentsOf(unit)[0]?.backup;
   }
 
@@ -251,7 +291,7 @@ export class EmptyStartGuard implements Provider {
 
   #assignmentsOf(unit: string) {
     return this.#members.flatMap(({ assignment }) =>
-      assignment?.backup?.unit === unit ? assignment : [],
+      assignment && groupIn(assignment)?.unit === unit ? assignment : [],
     );
   }
 
@@ -259,4 +299,9 @@ export class EmptyStartGuard implements Provider {
     await this.#options.clock.sleep(ms, this.#stopped.signal);
     this.#stopped.signal.throwIfAborted();
   }
+}
+
+function groupIn(assignment: Assignment | null | undefined): GuardedData | undefined {
+  if (assignment?.directories === undefined) return assignment?.backup;
+  return { unit: assignment.unit, paths: assignment.directories };
 }

@@ -29,7 +29,7 @@ export interface ProviderOptions extends BundleMountOptions {
   readonly containers?: ContainerRuntime | undefined;
   /** Required if the agent can be assigned units with `DiskMax=` or `Backup=`. */
   readonly dataHost?: UnitDataHost | undefined;
-  /** Without this, a unit with `Backup=` starts whether or not it has its data. */
+  /** Without this, a unit starts whether or not it has its data. */
   readonly emptyStarts?: EmptyStartOptions | undefined;
   /** Without this, finding credentials is left to systemd. */
   readonly credentials?: CredentialInstaller | undefined;

@@ -180,7 +180,7 @@ export const machineOperations = defineOperations({
   },
   '/v1/units/{name}/data-move-plan': {
     GET: {
-      summary: 'Returns what `musterctl move --with-data` has to move, or why it cannot.',
+      summary: 'Returns what `musterctl move` has to move, or why it cannot.',
       query: dataMoveQuery,
       errors: ['not-found', 'not-now'],
       handle: async (exchange, context) => {

@@ -1,5 +1,5 @@
-import { unitsWithBackup } from '@muster/core/data/backup-job';
 import { unitsTiedTo } from '@muster/core/data/directories';
+import { unitsBoundToData } from '@muster/core/data/kept-data';
 import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
 import type { Revision } from '@muster/core/model/unit';
 import { tryOrNull } from '@muster/core/runtime/errors';
@@ -35,8 +35,8 @@ export async function declareMachinesLost(
 /**
  * Asks the leader to remove everything that is stored about an absent machine, and waits for it. A
  * repeated request changes nothing.
- * @param options - `dropsPins` lets the machine's sticky units start elsewhere without their data.
- *   Only an admin may decide this; otherwise they wait for the machine.
+ * @param options - `dropsPins` lets those of its pinned units start elsewhere that need no data,
+ *   such as replicas. Only an admin may decide this; otherwise they wait for the machine.
  * @throws {RequestError} when the machine is present, or returns before it is forgotten
  */
 export async function forgetMachine(
@@ -45,12 +45,13 @@ export async function forgetMachine(
   { dropsPins = false } = {},
 ): Promise<MachineForgottenBody> {
   const view = await writer.units.cluster();
-  const units = unitsAssignedTo(view.snapshot(), machine);
+  const before = view.snapshot();
+  const units = unitsAssignedTo(before, machine);
   const { result, revision } = await acceptLoss(writer, machine, true);
   if (result === 'unknown') return { machine, result, units: [] };
   if (result === 'present') throw presentError(machine, view.snapshot());
   await view.atLeast(revision, viewCatchUpTimeoutMs);
-  if (dropsPins) await removePins(writer, machine);
+  if (dropsPins) await removePins(writer, machine, before);
   await waitForView(view, () => isLossRemoved(view, machine), forgetMs, writer);
   const snapshot = view.snapshot();
   if (snapshot.losses.has(machine)) return { machine, result: 'pending', units };
@@ -59,14 +60,19 @@ export async function forgetMachine(
 }
 
 /**
- * Unbinds sticky units from the machine, except those with a backup, which wait for their restore.
- * If musterd dies first, the request must be repeated.
+ * Unpins the machine's units, except those that wait for a restore of their data. If musterd dies
+ * first, the request must be repeated.
+ * @param before - still has the machine's records, which the leader may have removed by now
  */
-async function removePins(writer: WriteContext, machine: string): Promise<void> {
+async function removePins(
+  writer: WriteContext,
+  machine: string,
+  before: ClusterSnapshot,
+): Promise<void> {
+  const waiting = unitsBoundToData(before, machine).flatMap((unit) => unitsTiedTo(before, unit));
   await retryWithSnapshot(writer, busyMessage(machine), async (snapshot) => {
-    const waiting = unitsWithBackup(snapshot).flatMap((unit) => unitsTiedTo(snapshot, unit));
     const writes = stickyPinsOnMachine(snapshot, machine)
-      .filter(({ unit }) => !waiting.includes(unit))
+      .filter(({ unit }) => before.pins.has(unit) && !waiting.includes(unit))
       .map(({ unit, modRevision }) => ({ unit, pin: null, expect: modRevision }));
     if (writes.length === 0) return true;
     if (!isMachineAbsent(snapshot, machine)) throw presentError(machine, snapshot);

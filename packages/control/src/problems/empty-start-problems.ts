@@ -1,8 +1,10 @@
+import { emptyStartCommand } from '@muster/core/data/kept-data';
 import { advisedSteps, wayBackLine, wayBackOf } from '@muster/core/data/way-back';
 import { groupBy } from '@muster/core/runtime/group-by';
+import { shortList } from '@muster/core/text/first-few';
 import type { ProblemFinder } from './finder.ts';
 
-/** Finds backup groups that their machine does not start, because it lacks their data. */
+/** Finds units and backup groups that their machine does not start, because it lacks their data. */
 export const findUnitsAwaitingRestore: ProblemFinder = ({ snapshot, now }) => {
   const waiting = [];
   for (const copies of snapshot.states.values()) {
@@ -10,13 +12,16 @@ export const findUnitsAwaitingRestore: ProblemFinder = ({ snapshot, now }) => {
   }
   return [...groupBy(waiting, ({ awaitsData }) => awaitsData?.unit ?? '')].map(([unit, states]) => {
     const [{ machine }] = states;
+    const { backup, directories = [] } = snapshot.assignments.get(unit)?.get(machine) ?? {};
+    const paths = shortList(backup?.paths ?? directories) || 'its directories';
     return {
       subject: unit,
       title: `${unit} waits for its data, and is down`,
-      why: `It has a backup, and ${machine} lacks its data. The units that share its machine wait too.`,
+      why: `${machine} lacks its data in ${paths}.${backup ? ' The units that share its backup wait too.' : ''}`,
       remedy: [
+        `If they are only unmounted or misplaced, put them back. That loses nothing: musterctl restart ${unit}`,
         ...advisedSteps(wayBackOf(snapshot, unit, now)).map(wayBackLine),
-        `Or give them up, and start it empty: musterctl data restore --empty ${unit}`,
+        `Or give them up, and start it empty: ${emptyStartCommand(unit)}`,
       ].join('\n'),
       units: states.map((state) => state.unit).sort(),
       machines: [machine],

@@ -260,7 +260,7 @@ export const findUnfinishedDataMoves: ProblemFinder = ({ snapshot }) =>
       subject: name,
       title: `A move with data has stopped ${shortList(stopped)}`,
       why: 'The move is under way, or its musterctl was killed or has lost its connection.',
-      remedy: 'If it no longer runs, repeat the same musterctl move --with-data.',
+      remedy: 'If it no longer runs, repeat the same musterctl move.',
       units: stopped,
     };
   });

@@ -68,6 +68,8 @@ export interface Assignment {
   readonly stamp?: number;
   /** The backup that covers the unit. The agent does not start it without these data. */
   readonly backup?: BackupGroup;
+  /** Without `backup`: the unit's directories. The agent does not start it if their data are gone. */
+  readonly directories?: readonly string[];
   /** The unit names bundles. It is stored as the suffix `-files` of the desired state. */
   readonly hasTrees?: true;
   /** A human-readable explanation of why the unit is on this machine. */

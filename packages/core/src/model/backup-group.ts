@@ -9,11 +9,14 @@ export interface BackupGroup {
   readonly paths: readonly string[];
 }
 
-/** Why a machine that lacks the data of a backup group does not start its members yet. */
+/** The directories of a backup group, or of a single unit that no backup covers. */
+export type GuardedData = Pick<BackupGroup, 'unit' | 'paths'>;
+
+/** Why a machine that lacks the data of a unit or a backup group does not start it yet. */
 export interface AwaitedData {
-  /** The member that has `Backup=`. */
+  /** In a backup group, this is the member that has `Backup=`. */
   readonly unit: string;
-  /** There is a backup, so a user has to act. Otherwise the machine is still asking the storage. */
+  /** There have been data, so a user has to act. Otherwise the machine is still asking the storage. */
   readonly needsRestore?: true;
 }
 

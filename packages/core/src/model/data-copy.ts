@@ -13,6 +13,9 @@ export interface FoundDirectory {
   readonly measured?: DirectoryMeasurement | undefined;
 }
 
+/** A directory in which a unit has had data since it was pinned to the machine. */
+export type FilledDirectory = Pick<FoundDirectory, 'unit' | 'directory'>;
+
 /** The times are in ms since the epoch. */
 export interface DirectoryMeasurement {
   readonly at: number;
@@ -29,6 +32,8 @@ export interface MachineData {
   readonly machine: string;
   readonly hostname: string;
   readonly directories: readonly FoundDirectory[];
+  /** These stay listed when their data vanish, even together with all notes of the machine. */
+  readonly filled?: readonly FilledDirectory[] | undefined;
   readonly modRevision: Revision;
 }
 

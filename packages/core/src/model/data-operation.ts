@@ -176,7 +176,7 @@ export function dataOperationCommand(
   }: Pick<DataOperationState, 'kind' | 'unit' | 'snapshot' | 'isUndo' | 'original'>,
   target: string,
 ): string {
-  if (kind === 'move') return `musterctl move --with-data ${unit} ${target}`;
+  if (kind === 'move') return `musterctl move ${unit} ${target}`;
   if (isUndo && original?.copy !== undefined) return goBackCommand({ unit, id: original.copy });
   if (isUndo) return `musterctl data undo ${unit}`;
   return `musterctl data restore ${snapshot === 'empty' ? '--empty ' : ''}${unit}`;

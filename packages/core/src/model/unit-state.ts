@@ -132,7 +132,7 @@ export function describeDownload(state: PendingDownload | null | undefined): str
   if (state?.awaitsData !== undefined) {
     const { unit, needsRestore } = state.awaitsData;
     if (!needsRestore) return `looking for snapshots of ${unit}`;
-    return `waiting for \`musterctl data restore ${unit}\` (or --empty): there is a backup, but no data`;
+    return `waiting for \`musterctl data restore ${unit}\` (or --empty): its data are missing`;
   }
   if (state?.pulling !== undefined) return `pulling ${state.pulling}`;
   if (state?.fetching === undefined) return null;

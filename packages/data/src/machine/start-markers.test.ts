@@ -3,14 +3,14 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import type { BackupGroup } from '@muster/core/model/backup-group';
-import { BackedUpUnitStartMarkers } from './start-markers.ts';
+import { UnitStartMarkers } from './start-markers.ts';
 
 const unit = 'db.service';
 /** File times advance only with the kernel's tick, so each step waits for the next one. */
 const nextTick = 'touch before; until touch after; [ after -nt before ]; do :; done';
 const backUp = `find "$PWD/db" -type f -printf '%y %T@ %s %p\\0' >records/${unit}/files`;
 let root: string;
-let markers: BackedUpUnitStartMarkers;
+let markers: UnitStartMarkers;
 let group: BackupGroup;
 
 function sh(...steps: string[]): void {
@@ -25,7 +25,7 @@ function replaceWithNew(): Promise<boolean> {
 
 beforeEach(() => {
   root = mkdtempSync(`${tmpdir()}/start-markers-`);
-  markers = new BackedUpUnitStartMarkers(`${root}/markers`, `${root}/records`);
+  markers = new UnitStartMarkers(`${root}/markers`, `${root}/records`);
   group = { unit, project: 'shop', paths: [`${root}/db`] };
   sh(`mkdir -p db/tables records/${unit}; echo 1 >db/version; echo 1 >db/tables/rows`);
   // rsync does not set a time that is within the current second.

@@ -15,7 +15,7 @@ import type {
   StartMarkerStore,
   StorageAnswer,
 } from '@muster/agent/prepare/empty-start-guard';
-import type { BackupGroup, UncheckedStart } from '@muster/core/model/backup-group';
+import type { BackupGroup, GuardedData, UncheckedStart } from '@muster/core/model/backup-group';
 import { tryOrNull } from '@muster/core/runtime/errors';
 import { backupRecordDirectory } from './backup-records.ts';
 import { isProvenCopy } from './copy-proof.ts';
@@ -32,15 +32,15 @@ interface DataDirectory {
 }
 
 /**
- * The files in which a machine remembers the starts of each unit with `Backup=`. markers.sh changes
+ * The files in which a machine remembers the starts of each unit with data. markers.sh changes
  * them after a restore or move.
  * - `UNIT` says that it may start. It has a line with the birth time of each directory with data.
  *   Its own modification time is when the unit was last seen running on those.
- * - `UNIT.waiting` says that it lacks its data, and has a backup.
+ * - `UNIT.waiting` says that it lacks its data, and needs a restore.
  * - `UNIT.unchecked` says that it has started empty without an answer of the storage. It contains
  *   the latest answer.
  */
-export class BackedUpUnitStartMarkers implements StartMarkerStore {
+export class UnitStartMarkers implements StartMarkerStore {
   readonly #directory: string;
   readonly #backupRecords: string;
 
@@ -49,13 +49,17 @@ export class BackedUpUnitStartMarkers implements StartMarkerStore {
     this.#directory = directory;
   }
 
-  inspect(group: BackupGroup): LocalDataState {
+  inspect(group: GuardedData): LocalDataState {
     const marker = this.#read(group.unit);
     const directories = this.#directoriesOf(group);
     if (marker === null) return directories.some(({ hasData }) => hasData) ? 'unmarked' : 'new';
     const replaced = replacedAmong(directories, marker);
     if (replaced.length === 0) return 'intact';
     return replaced.every(({ hasData }) => hasData) ? 'replaced' : 'lost';
+  }
+
+  lacksData(group: GuardedData): boolean {
+    return this.#directoriesOf(group).some(({ hasData }) => !hasData);
   }
 
   async isCopy(group: BackupGroup): Promise<boolean> {
@@ -80,7 +84,7 @@ export class BackedUpUnitStartMarkers implements StartMarkerStore {
     tryOrNull(() => utimesSync(join(this.#directory, unit), now, now));
   }
 
-  markStarted(group: BackupGroup): void {
+  markStarted(group: GuardedData): void {
     rmSync(join(this.#directory, `${group.unit}.waiting`), { force: true });
     const before = this.#read(group.unit) ?? '';
     const lines = this.#directoriesOf(group).flatMap(({ path, birth, hasData }) => {
@@ -122,7 +126,7 @@ export class BackedUpUnitStartMarkers implements StartMarkerStore {
     return starts.length === 0 ? undefined : starts;
   }
 
-  #directoriesOf({ unit, paths }: BackupGroup): DataDirectory[] {
+  #directoriesOf({ unit, paths }: GuardedData): DataDirectory[] {
     return paths.map((path) => {
       const places = [path.replace('/var/lib', '$&/private'), path];
       const image = places.find((each) => existsSync(imageFile(each)));
@@ -153,9 +157,10 @@ function replacedAmong(directories: readonly DataDirectory[], marker: string): D
   return directories.filter(({ path, birth }) => (births.get(path) ?? birth) !== birth);
 }
 
-/** Reads only one entry, because a directory may have millions. */
+/** Reads at most two entries, because a directory may have millions. A new disk has lost+found. */
 function hasEntries(path: string): boolean {
   using directory = readIfPresent(() => opendirSync(path, { bufferSize: 1 }));
   if (directory === null) return false;
-  return directory.readSync() !== null;
+  const first = directory.readSync();
+  return (first?.name === 'lost+found' ? directory.readSync() : first) !== null;
 }

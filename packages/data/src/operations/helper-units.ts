@@ -21,7 +21,7 @@ export function helperFile(
 ): string {
   const lines = [
     '[Unit]',
-    `Description=Helper of musterctl ${kind === 'move' ? 'move --with-data' : 'data'}`,
+    `Description=Helper of musterctl ${kind === 'move' ? 'move' : 'data'}`,
     '[Service]',
     'ExecStart=/bin/true',
   ];

@@ -197,7 +197,7 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
       await this.#unloadUnits(home, plan);
       if (identities !== undefined) {
         await this.#sayWhereKept('replaced', home, await home.run('put-back', identities));
-        await home.run('copy-markers', [this.state.unit, ...markers]);
+        await home.run('copy-markers', [...new Set([this.state.unit, ...plan.sticky]), ...markers]);
       }
       await this.#loadUnits(plan);
       await this.#undoEarlyStarts();
@@ -346,7 +346,9 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
   }
 
   async #loadNewData(target: Target, plan: DataRestorePlanBody): Promise<void> {
-    await target.run('mark-started', [this.state.unit]);
+    // Without a backup, each unit has a marker of its own, and none is loaded while it waits.
+    for (const unit of new Set([this.state.unit, ...plan.sticky]))
+      await target.run('mark-started', [unit]);
     await this.#loadUnits(plan);
   }
 

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Functions for the markers that let a unit with Backup= start. start-markers.ts describes them.
+# Functions for the markers that let a unit with data start. start-markers.ts describes them.
 
 readonly MARKER_DIRECTORY=/var/lib/.muster-started
 

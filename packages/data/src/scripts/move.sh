@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The steps of `musterctl move --with-data`, which run as root. Needs directories.sh, locks.sh,
+# The steps of `musterctl move`, which run as root. Needs directories.sh, locks.sh,
 # markers.sh and start-check.sh.
 # Arguments: the move's id, the step, and directories unless the step's function says otherwise.
 #

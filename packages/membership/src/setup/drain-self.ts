@@ -8,8 +8,7 @@ import { SetupError, waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
 
 const noteEveryMs = 10_000;
-const stickyHint =
-  'A unit with Sticky=yes then waits for musterctl move --without-data, or musterctl machine forget.';
+const stickyHint = 'A stateful unit then waits for its data: see musterctl status.';
 
 /**
  * Asks the leader through etcd to drain this machine, as a worker may not use the API, and waits.

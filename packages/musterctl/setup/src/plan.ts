@@ -68,7 +68,7 @@ export interface HostPlan extends HostFacts {
 
 /** Each new machine gets the programs for the proxy and the firewall. */
 export const basePackages = ['haproxy', 'nftables'];
-/** `move --with-data` needs this on both machines, so members get it too. */
+/** A move with data needs this on both machines, so members get it too. */
 export const dataMovePackage = 'rsync';
 /** The probe adds this package to wireguard-tools on a host whose kernel has no WireGuard. */
 const userspaceWireguard = 'wireguard-go';

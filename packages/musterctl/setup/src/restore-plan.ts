@@ -57,7 +57,7 @@ export function restoreWarnings(contents: BackupContents, snapshots: LatestSnaps
   return [
     ...notBackedUp.map(
       ({ unit, machine }) =>
-        `${unit} has no backup, and waits for its data on ${hostname(machine)}: "musterctl machine forget ${machine}" starts it empty`,
+        `${unit} has no backup, and waits for its data on ${hostname(machine)}: "musterctl data restore --empty ${unit}" starts it empty`,
     ),
     ...unplaced.map(
       (unit) =>
@@ -101,7 +101,7 @@ export function remainingRestoreWork(
       ({ kind, phase, at }) => kind === 'restore' && phase !== 'over' && (at ?? 0) > restoredAt,
     )
     .map(({ unit }) => unit);
-  // Forgetting such a machine would start its units without their data.
+  // Forgetting such a machine would start its replicas without their data.
   const awaited = notBackedUp.filter(waits).map(({ machine }) => machine);
   const lost = machines.filter(({ id }) => !present.includes(id) && !awaited.includes(id));
   return {

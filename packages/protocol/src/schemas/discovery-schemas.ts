@@ -50,7 +50,19 @@ export const prometheusTargetsResponse = Type.Array(
 );
 
 export const stickyPinsResponse = snapshotResponse('Homes', {
-  homes: Type.Array(Type.Object({ unit, machine, hostname: nullable(Type.String()) })),
+  homes: Type.Array(
+    Type.Object({
+      unit,
+      machine,
+      hostname: nullable(Type.String()),
+      needsRestore: Type.Optional(
+        Type.Literal(true, {
+          description:
+            'The machine is down, and the unit waits for its data even if it is removed.',
+        }),
+      ),
+    }),
+  ),
 });
 
 Type.FormatRegistry.Set('credential-name', (name) => credentialNameProblem(name) === null);

@@ -164,8 +164,8 @@ export const unitStateResponse = Type.Object(
       bytes: uint(),
       totalBytes: uint(),
     }),
-    awaitsData: optionalObject('The unit waits, because its machine lacks the data of a backup.', {
-      unit: Type.String({ description: 'The unit with `Backup=`.' }),
+    awaitsData: optionalObject('The unit waits, because its machine lacks its data.', {
+      unit: Type.String({ description: 'The unit to name in `data restore`.' }),
       needsRestore: Type.Optional(
         Type.Literal(true, { description: 'Absent while the machine looks for snapshots.' }),
       ),

@@ -140,6 +140,7 @@ export function encodeAssignment(a: Omit<Assignment, 'modRevision'>, nonce: stri
     wasUp: a.wasUp,
     stamp: a.stamp,
     backup: a.backup,
+    directories: a.directories,
     run: a.run ?? undefined,
     reason: a.reason,
     at: a.at,
@@ -154,6 +155,7 @@ export function parseAssignment(
   return parseRecord(stored.value, (f) => {
     const starts = f.optionalCount('starts');
     const credentialRevision = f.optionalCount('credentialRevision');
+    const directories = field.optional(field.texts)(f, 'directories');
     return {
       unit: at.unit,
       machine: at.machine,
@@ -178,6 +180,7 @@ export function parseAssignment(
         paths: field.texts(group, 'paths'),
         ...group.marks('isConfined'),
       })),
+      ...(directories === undefined ? {} : { directories }),
       ...(f.isMarked('wasUp') ? { wasUp: true } : {}),
       ...(isRecordWithBundles(f) ? { hasTrees: true } : {}),
       ...(isOnceRecord(f) ? { run: null, ...f.optionalPart('run', readOnceJobRun) } : {}),

@@ -16,4 +16,5 @@ export const { encode: encodeMachineData, parse: parseMachineData } = namedCodec
       field.object({ at: field.amount, bytes: field.amount, writtenAt: field.amount }),
     ),
   }),
+  filled: field.optional(field.objects({ unit: field.text, directory: field.text })),
 });

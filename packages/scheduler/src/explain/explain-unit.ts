@@ -235,7 +235,7 @@ function notesOn({ model, plan }: DryRun, unit: Unit, holders: PlacementVerdict[
     );
     const remedy = hasBackup
       ? `data restore ${unit.name} restores its backup`
-      : `machine forget ${pin} lets it begin empty`;
+      : `data restore --empty ${unit.name} lets it begin empty`;
     notes.push(
       `if you have copied the data, musterctl move --without-data ${unit.name} MACHINE starts it there`,
       witness === undefined || snapshot.pins.has(unit.name)

@@ -1,4 +1,5 @@
 import { backupGroupsOf } from '@muster/core/data/backup-groups';
+import { requiredDirectoriesOf } from '@muster/core/data/kept-data';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { PlacementChange } from '@muster/core/interfaces/leadership';
 import { isHolder } from '@muster/core/model/assignment';
@@ -228,6 +229,7 @@ export function assignmentFor(
     : isWaitingRename || facts.requirements.onPartition === 'stop';
   const { desiredState } = isKept ? stored : unit;
   const backup = isKept ? stored.backup : backupGroupFor(model.snapshot, unit, stored);
+  const directories = backup ? [] : requiredDirectoriesOf(model.snapshot, unit.name, hash);
   const next: Next = {
     unit: unit.name,
     machine: place.machine,
@@ -240,6 +242,7 @@ export function assignmentFor(
     ...(starts === 0 ? {} : { starts }),
     ...(isBound ? { onPartition: 'stop' } : {}),
     ...(backup === undefined ? {} : { backup }),
+    ...(directories.length === 0 ? {} : { directories }),
   };
   const credentialRevision = credentialRevisionFor(model, next, stored, hasCredentialTurn);
   return credentialRevision === 0 ? next : { ...next, credentialRevision };
@@ -306,6 +309,7 @@ export function sameAssignment(a: Assignment | undefined, b: Next): boolean {
     a.onPartition === b.onPartition &&
     a.isLeaving === b.isLeaving &&
     a.isPaused === b.isPaused &&
+    a.directories?.join() === b.directories?.join() &&
     isSameBackupGroup(a.backup, b.backup)
   );
 }

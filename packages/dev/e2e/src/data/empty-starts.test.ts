@@ -4,7 +4,7 @@ import type { StorageAnswer } from '@muster/agent/prepare/empty-start-guard';
 import type { Assignment } from '@muster/core/model/assignment';
 import type { AwaitedData } from '@muster/core/model/backup-group';
 import { VirtualClock } from '@muster/core/testing/virtual-clock';
-import { BackedUpUnitStartMarkers } from '@muster/data/machine/start-markers';
+import { UnitStartMarkers } from '@muster/data/machine/start-markers';
 import { noOpTask } from '../../../../agent/src/decide/unit-task.ts';
 import { EmptyStartGuard } from '../../../../agent/src/prepare/empty-start-guard.ts';
 import { silentLog } from '../../../../registry/src/fake-registry.ts';
@@ -16,7 +16,7 @@ const unit = 'db.service';
 class GuardedMachine {
   readonly root = mkdtempSync(`${tmpdir()}/empty-starts-`);
   readonly clock = new VirtualClock();
-  readonly markers = new BackedUpUnitStartMarkers(`${this.root}/markers`);
+  readonly markers = new UnitStartMarkers(`${this.root}/markers`);
   readonly stop = new AbortController();
   answer: StorageAnswer = 'snapshots';
   isBackupKnown = false;

@@ -19,7 +19,7 @@ import {
 
 /** The repository of a backup, or with `source` that of another unit. */
 export interface RepositoryAccess extends Pick<DataOperationState, 'source'> {
-  readonly backup: DataBackup;
+  readonly backup: Pick<DataBackup, 'unit' | 'project'>;
   /** Only this machine is asked. */
   readonly machine?: string | undefined;
   /** The value of --timeout. It limits each wait for the cluster, but not a download. */

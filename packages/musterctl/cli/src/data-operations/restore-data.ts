@@ -83,7 +83,7 @@ export async function restoreData(
       id === 'empty'
         ? id
         : await showSnapshot(context, { ...wish, ...options, snapshot: id }, plan);
-    if (id === 'empty') warnOfJobsAfter(context, plan, 0);
+    if (id === 'empty') warnOfEmptyStart(context, plan);
     await warnOfLostMachine(context, unit);
     const what = id === 'empty' ? 'without data' : 'with these data';
     await confirm(context.terminal, wish, `Stop ${unit}, and put it on ${hostname} ${what}?`);
@@ -131,6 +131,16 @@ async function showSnapshot(
   // The data of another unit may lack a migration, however new they are.
   warnOfJobsAfter(context, plan, source ? 0 : chosen.at);
   return chosen.id;
+}
+
+function warnOfEmptyStart(context: CommandContext, plan: DataRestorePlanBody): void {
+  if (plan.omitted.length > 0)
+    context.terminal.printError(
+      escapeControls(
+        `warning: the units also start without ${plan.omitted.join(', ')}, unless that machine has these data`,
+      ),
+    );
+  warnOfJobsAfter(context, plan, 0);
 }
 
 function warnOfJobsAfter(

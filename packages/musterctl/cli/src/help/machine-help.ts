@@ -139,6 +139,7 @@ export const machineHelp = {
         'chooses the machine and the snapshot',
       ],
       ['data restore staging-wiki-db --from wiki-db', "fills staging with production's data"],
+      ['data restore --empty wiki-db', 'gives up data that are lost, and starts the unit'],
     ],
   },
   'data get': {
@@ -293,7 +294,7 @@ export const machineHelp = {
   },
   'machine forget': {
     details:
-      'Their units are placed on other machines, and those with Sticky=yes begin without their data, or wait for "data restore" if they have Backup=. A unit that no other machine can take runs nowhere. The settings of these machines are removed too. A present machine is refused. One that comes back later counts as new, and stops the units that it still runs. In a cluster made by setup or init, it has to join again.',
+      'Their units are placed on other machines, but those with data there wait for "data restore". Only replicas, which are instances with Backup=no, begin empty. A unit that no other machine can take runs nowhere. The settings of these machines are removed too. A present machine is refused. One that comes back later counts as new, and stops the units that it still runs. In a cluster made by setup or init, it has to join again.',
     examples: [
       ['machine forget 1a2b3c4d', 'shows its units, asks, and removes it'],
       ['machine forget --yes 1a2b3c4d 5e6f7a8b', 'removes two machines without asking'],

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { emptyStartCommand } from '@muster/core/data/kept-data';
 import type { MachineForgottenBody, MachineBody } from '@muster/protocol/bodies';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
@@ -38,15 +39,21 @@ async function forget(
   const backups = (await client.dataBackups()).filter(({ unit }) => pinned.includes(unit));
   for (const { unit } of backups)
     printMessage(`${unit} has its data there, and will wait for: musterctl data restore ${unit}`);
+  const unsaved = pins
+    .filter(({ unit, needsRestore }) => needsRestore && pinned.includes(unit))
+    .filter(({ unit }) => !backups.some(({ units }) => units.includes(unit)));
+  for (const { unit } of unsaved)
+    printMessage(
+      `${unit} has its data there, and no backup. It will wait for: ${emptyStartCommand(unit)}`,
+    );
   const existing = new Set((await client.units()).map(({ name }) => name));
   const destroyed = pinned.filter((unit) => !existing.has(unit));
   if (destroyed.length > 0)
     printMessage(
       `It may also have data of destroyed units: ${foldInstanceNames(destroyed).join(', ')}`,
     );
-  const sticky = pinned.filter(
-    (unit) => existing.has(unit) && !backups.some(({ units }) => units.includes(unit)),
-  );
+  const waiting = [...backups.flatMap(({ units }) => units), ...unsaved.map(({ unit }) => unit)];
+  const sticky = pinned.filter((unit) => existing.has(unit) && !waiting.includes(unit));
   if (sticky.length > 0) {
     const line = `These units have their data there, and will begin empty elsewhere: ${foldInstanceNames(sticky).join(', ')}`;
     printMessage(line);

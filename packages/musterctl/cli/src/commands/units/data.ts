@@ -92,7 +92,7 @@ export function defineDataVerb(data: Command, context: CommandContext): void {
     .addOption(fromOption())
     .option('--partial', 'take what is readable of a damaged snapshot')
     .addOption(
-      new Option('--empty', 'start the unit without data').conflicts([
+      new Option('--empty', 'start the unit without data, even if it has no Backup=').conflicts([
         'snapshot',
         'from',
         'partial',
@@ -188,7 +188,7 @@ function defineOperationVerbs(data: Command, context: CommandContext): void {
     .addOption(textFormatOption().hideHelp())
     .action(async (name: string | undefined, options: OutputOptions, verb: Command) => {
       if (name !== undefined) {
-        const { unit } = await findBackup(context, name, false);
+        const { unit } = await findDataOwner(context, name);
         return undoRestore(context, unit, verb.optsWithGlobals());
       }
       if (await namesBackup(context, 'undo')) return showSnapshots(context, 'undo', options);
@@ -252,6 +252,15 @@ async function findBackup(
     throw new CommandFailedError(`there is no unit ${name} with Backup=: see musterctl data list`);
   if (needsSecret) await assertHasSecret(connect, found.project);
   return found;
+}
+
+/** Returns the unit whose backup covers the named one, or else that unit itself. */
+async function findDataOwner(
+  { connect }: CommandContext,
+  argument: string,
+): Promise<RepositoryAccess['backup']> {
+  const found = backupNamed(await connect().dataBackups(), argument);
+  return found ?? { unit: unitNameOf(argument), project: null };
 }
 
 async function assertHasSecret(connect: CommandContext['connect'], project: string | null) {
@@ -322,7 +331,7 @@ async function showSnapshots(context: CommandContext, unit: string, options: Lis
 async function restore(context: CommandContext, unit: string, options: RestoreOptions) {
   const { to, empty = false, partial: isPartial } = options;
   const access = empty
-    ? { backup: await findBackup(context, unit, false) }
+    ? { backup: await findDataOwner(context, unit) }
     : await findRepository(context, unit, options.from);
   const machine = to === undefined ? undefined : await findMachine(context.connect(), to);
   const snapshot = empty ? 'empty' : options.snapshot;
