@@ -58,6 +58,9 @@ step_locate() {
   require_rsync
   for directory in "$@"; do
     path=$(locate_data "$directory")
+    if has_vanished "$directory" "$path"; then
+      fail "the data in $directory are missing: put them back, or see musterctl data restore --help"
+    fi
     [[ -n $path ]] || continue
     # The leading zeros make a number of a size that could not be measured.
     printf '0%s\t0%s\t%s\t%s\n' \

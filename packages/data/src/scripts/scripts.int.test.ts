@@ -121,6 +121,18 @@ describe('move', () => {
     expect(() => move('assert-kept', db)).toThrow(`${db}.moved-m1 is gone`);
   });
 
+  test('refuses data that have vanished, but not a directory that its unit has emptied', () => {
+    const marker = '/var/lib/.muster-started/db.service';
+    write(marker, `1000.5 ${db}\n`);
+    for (const path of [db, privateDb])
+      fs.rmSync(join(root, path), { recursive: true, force: true });
+    expect(() => move('locate', db)).toThrow(`the data in ${db} are missing`);
+    fs.mkdirSync(join(root, db));
+    expect(() => move('locate', db)).toThrow(`the data in ${db} are missing`);
+    write(marker, `${fs.statSync(join(root, db)).birthtimeMs} ${db}\n`);
+    expect(move('locate', db)).toContain(db);
+  });
+
   test('refuses data in two places, and a link to elsewhere', () => {
     write(`${db}/file`, 'one');
     write(`${privateDb}/file`, 'two');

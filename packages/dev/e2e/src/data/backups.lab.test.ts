@@ -22,6 +22,13 @@ const files = {
   '/srv/backup.env': secret,
   '/srv/wrong.env': secret.replace('sesame', 'wrong'),
   '/srv/local.env': secret.replace('/mnt/shared', '/srv'),
+  '/srv/vault.service': `[Service]
+ExecStart=sh -c 'touch /var/lib/vault/orders; exec sleep infinity'
+StateDirectory=vault
+[X-Fleet]
+Sticky=yes
+MinReadySec=0
+`,
   '/srv/log/muster.yaml': 'project: log\n',
   '/srv/log/write': `sql() { sqlite3 -cmd '.timeout 9000' log.db "$1"; }
     sql 'PRAGMA journal_mode=WAL; CREATE TABLE IF NOT EXISTS rows (boot)'
@@ -113,6 +120,7 @@ beforeAll(async () => {
     await ctl(`credential set ${project}-backup.env backup.env`);
     await ctl(`apply --yes --timeout 10m ${project}`);
   }
+  await ctl('start vault.service');
   await ctl(`uncordon ${cluster.at(1).id}`);
 });
 afterAll(() => lab.down());
@@ -185,7 +193,9 @@ test('after the loss of their machine, one command brings each back', async () =
   expect(await sqlite('INSERT INTO rows VALUES (0); PRAGMA integrity_check')).toBe('ok');
   await lab.sh(1, 'mountpoint /var/lib/private/log');
 
-  expect(await ctl(`machine forget --yes ${cluster.at(2).id}`)).not.toContain('begin empty');
+  const forgotten = await ctl(`machine forget --yes ${cluster.at(2).id}`);
+  expect(forgotten).not.toContain('begin empty');
+  expect(forgotten).toContain('will wait for: musterctl data restore --empty vault.service');
   expect(await ctl('data list wiki-db')).toMatch(/ stopped +\w+ +this/);
   const file = '/var/lib/containers/storage/volumes/wiki_shared/_data/a';
   expect(await lab.sh(1, `musterctl data get wiki-db ${file} </dev/null`)).toBe('kept');
@@ -196,6 +206,11 @@ test('after the loss of their machine, one command brings each back', async () =
   const owners =
     'cd /var/lib/containers/storage/volumes; stat -c %u:%g */_data/a */_data/PG_VERSION';
   expect(await lab.sh(1, owners)).toBe('12:34\n70:70');
+
+  await expect(ctl('status --exit-code')).rejects.toThrow('restore --empty vault.service');
+  await lab.sh(1, 'test ! -e /var/lib/vault');
+  await ctl('data restore --yes --empty vault');
+  await lab.sh(1, 'systemctl is-active vault');
   await untilHealthy();
   await ctl('plan --exit-code wiki');
 });

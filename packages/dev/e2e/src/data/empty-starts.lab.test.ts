@@ -13,6 +13,13 @@ let cluster: Cluster;
 
 const files = {
   '/srv/backup.env': 'RESTIC_REPOSITORY=/mnt/shared/all\nRESTIC_PASSWORD=sesame\n',
+  '/srv/vault.service': `[Service]
+ExecStart=sh -c 'echo start >>/var/lib/vault/starts; exec sleep infinity'
+StateDirectory=vault
+[X-Fleet]
+Sticky=yes
+MinReadySec=0
+`,
   '/srv/wiki/muster.yaml': 'project: wiki\n',
   // The rollout starts the database and the migration before the unit with Backup=.
   '/srv/wiki/db.service': `[Service]
@@ -69,6 +76,7 @@ async function loseWiki(): Promise<void> {
   await ctl('destroy --yes --project wiki --forget-runs');
   await sh(`cd /var/lib; umount web; chattr -i web
     rm -rf .muster-started .muster-disk-web web db private/db /run/migrated`);
+  await lab.etcdctl(1, 'del', '--prefix', '/muster/machine-data/');
 }
 
 beforeAll(async () => {
@@ -95,6 +103,36 @@ test('a first apply starts beside an empty storage, and waits for a restore besi
   expect(await rows()).toBe('precious');
   await sh('test -e /run/migrated && mountpoint /var/lib/web && systemctl is-active web');
   await untilHealthy();
+});
+
+test('a unit without a backup waits for its data, also after a wiped disk, until --empty', async () => {
+  const untilStarts = (text: string) => untilText(() => sh('cat /var/lib/vault/starts'), text);
+  const untilWaiting = () => untilStatus(/musterctl data restore --empty vault.service/);
+  await ctl('start vault.service');
+  await untilText(
+    () => lab.etcdctl(1, 'get', '--prefix', '/muster/machine-data/'),
+    /filled.*vault/,
+  );
+  await ctl('stop vault');
+  await untilText(() => sh('cat /var/lib/.muster-started/vault.service'), /lib\/vault/);
+  await sh('mv /var/lib/vault /srv/away');
+  await ctl('start --no-block vault');
+  await untilWaiting();
+  await sh('mv /srv/away /var/lib/vault');
+  await untilStarts('start\nstart');
+
+  await ctl('unload vault');
+  await sh(`systemctl stop musterd
+    rm -r /var/lib/vault /var/lib/.muster-started/vault.service
+    systemctl start musterd`);
+  await cluster.settled();
+  await ctl('start --no-block vault');
+  await untilWaiting();
+  await sh('test ! -e /var/lib/vault');
+  expect(await ctl('data restore --yes --empty vault')).toContain('vault.service is empty');
+  await untilStarts('start');
+  await untilHealthy();
+  await ctl('destroy vault');
 });
 
 describe('[nightly]', () => {

@@ -20,6 +20,9 @@ class GuardedMachine {
   readonly stop = new AbortController();
   answer: StorageAnswer = 'snapshots';
   isBackupKnown = false;
+  hasBackup = true;
+  /** The directories in which the cluster knows this machine to have had data. */
+  filled: string[] = [];
   /** How often the cluster or the storage was asked. */
   questions = 0;
   state: AwaitedData | 'started' | undefined;
@@ -40,7 +43,10 @@ class GuardedMachine {
       const [timers, credentials] = [new Map(), new Map()];
       if (this.isBackupKnown) timers.set('db-backup.timer', { lastSuccess: 1 });
       if (this.answer !== 'unset') credentials.set('shop-backup.env', {});
-      const snapshot = { ...new PlannedCluster().snapshot(), revision: 99, timers, credentials };
+      const filled = this.filled.map((name) => ({ unit, directory: `${this.root}/${name}` }));
+      const report = { machine: 'm1', hostname: 'm1', directories: [], filled, modRevision: 1 };
+      const records = { timers, credentials, machineData: new Map([['m1', report]]) };
+      const snapshot = { ...new PlannedCluster().snapshot(), revision: 99, ...records };
       return { snapshot: () => snapshot };
     },
   });
@@ -63,7 +69,7 @@ class GuardedMachine {
       incarnation: 1,
       role: 'holder',
       reason: '',
-      backup,
+      ...(this.hasBackup ? { backup } : { directories: backup.paths }),
       modRevision: ++this.#revision,
     };
     const { hash, desiredState, restarts, incarnation } = assignment;
@@ -118,6 +124,45 @@ test('a known backup makes it wait whatever the storage says', async () => {
   machine.isBackupKnown = true;
   machine.answer = 'empty';
   expect(await machine.start()).toEqual(waiting);
+});
+
+test('data that have vanished make it wait, although there is no storage', async () => {
+  Object.assign(machine, { answer: 'unset', filled: ['a'] });
+  expect(await machine.start()).toEqual(waiting);
+});
+
+describe('without a backup', () => {
+  beforeEach(() => {
+    machine.hasBackup = false;
+  });
+
+  test('a first start does not wait, and later ones need no etcd', async () => {
+    machine.filled = ['other'];
+    expect(await machine.start(['a'])).toBe('started');
+    machine.questions = 0;
+    expect(await machine.start(['a'])).toBe('started');
+    machine.write('a');
+    machine.filled = ['a'];
+    expect(await machine.start(['a', 'b'])).toBe('started');
+    expect(machine.questions).toBe(0);
+  });
+
+  test('it waits on a wiped disk, even if that has a lost+found', async () => {
+    machine.filled = ['a'];
+    mkdirSync(`${machine.root}/a/lost+found`, { recursive: true });
+    expect(await machine.start()).toEqual(waiting);
+  });
+
+  test.each([
+    ['waits if it has had them since it was pinned here', ['a'], waiting],
+    ['starts if it was moved here without them', [], 'started'],
+  ])('a unit whose data have left the machine %s', async (_, filled, state) => {
+    machine.write('a');
+    await machine.start();
+    rmSync(`${machine.root}/a`, { recursive: true });
+    machine.filled = filled;
+    expect(await machine.start()).toEqual(state);
+  });
 });
 
 test('an outage of the storage does not end a wait, but another storage does', async () => {
