@@ -116,9 +116,10 @@ export class NewUnitFastPath {
 }
 
 function isOrdinary(assignment: Assignment): boolean {
-  const { role, desiredState, isLeaving, onPartition, run, backup } = assignment;
+  const { role, desiredState, isLeaving, onPartition, run, backup, directories } = assignment;
   const isLaunched = role === 'holder' && desiredState === 'launched' && isLeaving !== true;
-  return isLaunched && onPartition !== 'stop' && run === undefined && backup === undefined;
+  const needsData = backup !== undefined || directories !== undefined;
+  return isLaunched && onPartition !== 'stop' && run === undefined && !needsData;
 }
 
 function isUnknown({ checkpoint, fileHash, loaded }: UnitInput): boolean {

@@ -12,19 +12,6 @@ mark_started() {
   sync -f "$marker"
 }
 
-# Whether a directory that had data is gone, or an empty one has taken its place.
-# Takes the directory, and its real path if it exists.
-has_vanished() {
-  local directory=$1 path=$2 births birth
-  is_empty "$path" || return 1
-  births=$(cat "$MARKER_DIRECTORY"/* 2>/dev/null | awk -v path="$directory" '$2 == path { print $1 }')
-  [[ -n $births ]] || return 1
-  [[ -n $path ]] || return 0
-  birth=$(stat -c %W "$path")
-  # The markers have milliseconds, or 0 if the file system keeps no birth time.
-  ! has_image "$path" && ! grep -qE "^(${birth}[0-9]{3}|0)(\.|$)" <<<"$births"
-}
-
 is_unchecked() {
   [[ -e $MARKER_DIRECTORY/$1.unchecked ]]
 }
