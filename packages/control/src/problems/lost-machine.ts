@@ -1,6 +1,6 @@
 import { hasBackupStorage, unitsWithBackup } from '@muster/core/data/backup-job';
 import { unitsTiedTo } from '@muster/core/data/directories';
-import { emptyStartCommand, isStateful, unitsBoundToData } from '@muster/core/data/kept-data';
+import { emptyStartCommand, hasOrGetsPin, unitsBoundToData } from '@muster/core/data/kept-data';
 import { advisedSteps, wayBackLine, wayBackOf } from '@muster/core/data/way-back';
 import { machineNeededBy } from '@muster/core/model/data-operation';
 import { shortList } from '@muster/core/text/first-few';
@@ -20,7 +20,8 @@ export const replaceServerCommand = 'musterctl setup root@ANY-SERVER root@NEW-HO
  */
 function dataOnMachine({ snapshot, pending, now }: ProblemEvidence, id: string) {
   const pinned = [...snapshot.pins.values()].filter(
-    ({ unit, machine }) => machine === id && snapshot.units.has(unit) && isStateful(snapshot, unit),
+    ({ unit, machine }) =>
+      machine === id && snapshot.units.has(unit) && hasOrGetsPin(snapshot, unit),
   );
   const waiting = pending.filter(
     (each) => each.code === 'data-absent' && absentMachineBlocking(snapshot, each) === id,

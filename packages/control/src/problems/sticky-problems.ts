@@ -1,4 +1,4 @@
-import { isStateful } from '@muster/core/data/kept-data';
+import { hasOrGetsPin } from '@muster/core/data/kept-data';
 import { advisedSteps, wayBackLine, wayBackOf } from '@muster/core/data/way-back';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { ClusterProblem } from '@muster/core/status/finding';
@@ -50,5 +50,5 @@ function failingStickyServices(
   snapshot: ClusterSnapshot,
 ): string[] {
   if (!unitCodes.includes(code)) return [];
-  return units.filter((unit) => isWantedService(snapshot, unit) && isStateful(snapshot, unit));
+  return units.filter((unit) => isWantedService(snapshot, unit) && hasOrGetsPin(snapshot, unit));
 }

@@ -2,7 +2,7 @@ import { backupSecretIn, unitsWithBackup } from '../data/backup-job.ts';
 import { backupUnitsOf } from '../data/backup-names.ts';
 import { isGeneratedBackupSecret } from '../data/backup-secret.ts';
 import { currentFactsOf, currentFileOf, unitsTiedTo } from '../data/directories.ts';
-import { isStateful } from '../data/kept-data.ts';
+import { hasOrGetsPin } from '../data/kept-data.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Unit } from '../model/unit.ts';
 import { mergeTimerHistory } from '../unit-facts/timer-history.ts';
@@ -55,7 +55,7 @@ export function unitsInBackup(records: ClusterSnapshot, now: number): UnitsInBac
   const covered = new Set(withBackup.flatMap((unit) => unitsTiedTo(records, unit)));
   const projectOf = (unit: string): string => records.units.get(unit)?.project?.name ?? '';
   const pinned = [...records.pins.values()]
-    .filter(({ unit }) => records.units.has(unit) && isStateful(records, unit))
+    .filter(({ unit }) => records.units.has(unit) && hasOrGetsPin(records, unit))
     .map(({ unit, machine }) => ({ unit, machine }));
   return {
     backedUp: pinned

@@ -1,6 +1,6 @@
 import { currentFactsOf } from '../data/directories.ts';
 import { holderAssignmentsOf } from '../interfaces/cluster-view.ts';
-import { isStateful } from '../data/kept-data.ts';
+import { hasOrGetsPin } from '../data/kept-data.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isHolder } from '../model/assignment.ts';
 import { isOnceJobDone } from '../model/job-run.ts';
@@ -268,9 +268,7 @@ function decidingPinNote(snapshot: ClusterSnapshot, unit: string): PinNote | nul
   const note = newerPinNotes(snapshot).get(unit);
   if (note === undefined || note.machine === snapshot.pins.get(unit)?.machine) return null;
   const record = snapshot.units.get(unit);
-  // The unit may have got its pin after the backup.
-  const hasData = currentFactsOf(snapshot, unit).dataToKeep.length > 0;
-  if (record !== undefined && !hasData && !isStateful(snapshot, unit)) return null;
+  if (record !== undefined && !hasOrGetsPin(snapshot, unit)) return null;
   const last = lastLaunchedKeptCopy(snapshot, unit);
   if (last !== null && (last.machine === note.machine || last.kept.orderedAt > note.revision))
     return null;
@@ -297,7 +295,7 @@ function mayHaveOldData(
   { unit, machine, outcome }: CopyOutcomeAfterHold,
   missing: readonly string[],
 ): boolean {
-  if (!isStateful(snapshot, unit) || outcome !== 'starts') return false;
+  if (!hasOrGetsPin(snapshot, unit) || outcome !== 'starts') return false;
   const state = snapshot.states.get(unit)?.get(machine ?? '');
   if (state !== undefined && (state.answers > 0 || state.kept !== undefined)) return false;
   const notes = snapshot.machines.get(machine ?? '')?.notes?.homes ?? [];
@@ -334,7 +332,7 @@ function starts(
   return holders.flatMap(({ machine, modRevision, onPartition }) => {
     if (!snapshot.machines.has(machine)) {
       if (facts.isGlobal) return [];
-      const waits = isStateful(snapshot, unit) || facts.requirements.machineId !== null;
+      const waits = hasOrGetsPin(snapshot, unit) || facts.requirements.machineId !== null;
       return starting(snapshot, unit, machine, waits ? 'waits' : 'starts-elsewhere');
     }
     if (kept.some((copy) => copy.machine === machine)) return [];

@@ -13,9 +13,11 @@ import {
 import type { UnitsWithFiles } from './directories.ts';
 
 /** Whether a unit has a pin, or gets one when it is placed. A pin outlasts `Sticky=no` until then. */
-export function isStateful(snapshot: ClusterSnapshot, name: string): boolean {
-  const { isSticky, mayLoseData } = currentFactsOf(snapshot, name);
-  return isSticky || (snapshot.pins.has(name) && !mayLoseData);
+export function hasOrGetsPin(snapshot: ClusterSnapshot, name: string): boolean {
+  const facts = currentFactsOf(snapshot, name);
+  const pin = snapshot.pins.get(name);
+  if (pin !== undefined) return !facts.mayLoseData || pin.isForFollowers === true;
+  return facts.isSticky && (isUpgraded(snapshot) || facts.requirements.stickyOption === true);
 }
 
 /** Returns the directories without which a unit does not start again, if it has this file. */

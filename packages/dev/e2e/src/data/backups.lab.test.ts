@@ -26,7 +26,6 @@ const files = {
 ExecStart=sh -c 'touch /var/lib/vault/orders; exec sleep infinity'
 StateDirectory=vault
 [X-Fleet]
-Sticky=yes
 MinReadySec=0
 `,
   '/srv/log/muster.yaml': 'project: log\n',

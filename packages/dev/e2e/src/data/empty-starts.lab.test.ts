@@ -17,7 +17,6 @@ const files = {
 ExecStart=sh -c 'echo start >>/var/lib/vault/starts; exec sleep infinity'
 StateDirectory=vault
 [X-Fleet]
-Sticky=yes
 MinReadySec=0
 `,
   '/srv/wiki/muster.yaml': 'project: wiki\n',
