@@ -194,7 +194,7 @@ test('after the loss of their machine, one command brings each back', async () =
 
   const forgotten = await ctl(`machine forget --yes ${cluster.at(2).id}`);
   expect(forgotten).not.toContain('begin empty');
-  expect(forgotten).toContain('will wait for: musterctl data restore --empty vault.service');
+  expect(forgotten).toContain('data restore --empty UNIT": vault.service');
   expect(await ctl('data list wiki-db')).toMatch(/ stopped +\w+ +this/);
   const file = '/var/lib/containers/storage/volumes/wiki_shared/_data/a';
   expect(await lab.sh(1, `musterctl data get wiki-db ${file} </dev/null`)).toBe('kept');

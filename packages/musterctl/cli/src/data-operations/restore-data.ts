@@ -137,7 +137,7 @@ function warnOfEmptyStart(context: CommandContext, plan: DataRestorePlanBody): v
   if (plan.omitted.length > 0)
     context.terminal.printError(
       escapeControls(
-        `warning: the units also start without ${plan.omitted.join(', ')}, unless that machine has these data`,
+        `The units that share its machine start too, even if they lack ${plan.omitted.join(', ')} there.`,
       ),
     );
   warnOfJobsAfter(context, plan, 0);

@@ -39,12 +39,13 @@ async function forget(
   const backups = (await client.dataBackups()).filter(({ unit }) => pinned.includes(unit));
   for (const { unit } of backups)
     printMessage(`${unit} has its data there, and will wait for: musterctl data restore ${unit}`);
-  const unsaved = pins
-    .filter(({ unit, needsRestore }) => needsRestore && pinned.includes(unit))
-    .filter(({ unit }) => !backups.some(({ units }) => units.includes(unit)));
-  for (const { unit } of unsaved)
+  const covered = backups.flatMap(({ units }) => units);
+  const unsaved = pins.flatMap(({ unit, needsRestore }) =>
+    needsRestore && pinned.includes(unit) && !covered.includes(unit) ? unit : [],
+  );
+  if (unsaved.length > 0)
     printMessage(
-      `${unit} has its data there, and no backup. It will wait for: ${emptyStartCommand(unit)}`,
+      `These units have no backup, and will wait for their data, or for "${emptyStartCommand('UNIT')}": ${foldInstanceNames(unsaved).join(', ')}`,
     );
   const existing = new Set((await client.units()).map(({ name }) => name));
   const destroyed = pinned.filter((unit) => !existing.has(unit));
@@ -52,7 +53,7 @@ async function forget(
     printMessage(
       `It may also have data of destroyed units: ${foldInstanceNames(destroyed).join(', ')}`,
     );
-  const waiting = [...backups.flatMap(({ units }) => units), ...unsaved.map(({ unit }) => unit)];
+  const waiting = [...covered, ...unsaved];
   const sticky = pinned.filter((unit) => existing.has(unit) && !waiting.includes(unit));
   if (sticky.length > 0) {
     const line = `These units have their data there, and will begin empty elsewhere: ${foldInstanceNames(sticky).join(', ')}`;
