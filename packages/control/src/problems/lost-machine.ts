@@ -34,7 +34,9 @@ function dataOnMachine({ snapshot, pending, now }: ProblemEvidence, id: string) 
     (unit) => sticky.has(unit) && hasBackupStorage(snapshot, unit),
   );
   const covered = new Set(backedUp.flatMap((unit) => unitsTiedTo(snapshot, unit)));
-  const unsaved = [...sticky].filter((unit) => !covered.has(unit) && !unit.endsWith('.target')).sort();
+  const unsaved = [...sticky]
+    .filter((unit) => !covered.has(unit) && !unit.endsWith('.target'))
+    .sort();
 
   const ways = [...backedUp, ...unsaved]
     .map((unit) => advisedSteps(wayBackOf(snapshot, unit, now)))
