@@ -34,12 +34,14 @@ test.each([
   expect(machinesAfterDrain(start({ [db]: withData(fleet) }))).toEqual({ [db]: [machine] });
 });
 
-test('the end of an upgrade pins the units where they run, and changes no assignment', () => {
+test('the end of an upgrade pins the units where they run, and only names their directories', () => {
   const world = start({ 'a.target': '', [db]: withData('MachineOf=a.target') }, 1);
   const before = structuredClone(world.cluster.assignments);
   expect(pinsOf(world)).toEqual({});
   world.cluster.format = 2;
   expect(pinsOf(world)).toEqual({ 'a.target': 'm1', [db]: 'm1' });
+  const named = { directories: ['/var/lib/db'], modRevision: expect.any(Number) };
+  Object.assign(before.get(db)?.get('m1') ?? {}, named);
   expect(world.cluster.assignments).toEqual(before);
 });
 

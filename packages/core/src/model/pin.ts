@@ -28,5 +28,5 @@ export interface StickyPin {
 
 export type StickyPinFields = Omit<StickyPin, 'unit' | 'modRevision'>;
 
-/** The name of the global unit in which `musterctl move --with-data` runs its steps begins so. */
+/** The name of the global unit in which `musterctl move` runs its steps begins so. */
 export const dataMoveHelperPrefix = 'move-with-data-';
