@@ -29,6 +29,7 @@ import { installEverywhere, leftOutWarnings } from './install-packages.ts';
 import type { InstallationFiles } from './installation-files.ts';
 import { checkNetwork, machinesAt, readNetwork } from './network.ts';
 import type { Network, PlannedHost } from './network.ts';
+import { upgradeWarnings } from './newly-stateful.ts';
 import { basePackages, chooseFirstServer, dataMovePackage, planHosts, refuse } from './plan.ts';
 import type { ClusterFacts, HostPlan, SetupWishes } from './plan.ts';
 import { probeHost } from './probe.ts';
@@ -62,6 +63,8 @@ export interface Setup extends Network {
   readonly logins: SetupWishes['logins'];
   readonly step: StepReporter;
   readonly settingChanges: readonly SettingChange[];
+  /** What the upgrade changes for the cluster's units. */
+  readonly unitWarnings: readonly string[];
 }
 
 interface CheckedNetwork {
@@ -213,7 +216,12 @@ export async function prepareSetup(
     ...options.settings,
     ...(testsTunnel && { encrypts: true, extendsEncryption: true }),
   });
-  return { ...network, context, options, source, newPackages, logins, step, settingChanges };
+  const planned = {
+    newPackages,
+    settingChanges,
+    unitWarnings: await upgradeWarnings(first.host, hosts),
+  };
+  return { ...network, ...planned, context, options, source, logins, step };
 }
 
 async function clusterFacts(
@@ -287,7 +295,7 @@ function printPlan(
   context.terminal.print([...lines, ...defaultEncryptionLines(setup, addresses)].join('\n'));
   for (const { shown, commands } of rules)
     context.terminal.print([`ufw on ${shown} needs these rules:`, ...commands].join('\n  '));
-  warn(context, planWarnings(hosts, cluster, newPackages));
+  warn(context, [...planWarnings(hosts, cluster, newPackages), ...setup.unitWarnings]);
   for (const { warnings = [] } of settingChanges) warn(context, warnings);
   if (cluster.isEncrypted && options.settings.encrypts === false)
     warn(context, [

@@ -45,7 +45,10 @@ test('a cluster of `init --etcd` finishes its upgrade by itself', async () => {
 
 test("a cluster that was made by hand finishes its upgrade on the operator's word", async () => {
   const cluster = await Cluster.up(2, { ...longLease, ...(await oldBuild()) }, lab);
-  await cluster.launch([sleeper('all.service', 'Global=true')]);
+  await cluster.launch([
+    sleeper('all.service', 'Global=true'),
+    sleeper('db.service', '[Service]\nStateDirectory=db'),
+  ]);
   const before = await invocations();
   expect(before).not.toContain('');
 
@@ -64,7 +67,10 @@ test("a cluster that was made by hand finishes its upgrade on the operator's wor
   expect(await lab.sh(1, 'musterctl status --exit-code')).toContain('cluster finish-upgrade');
   expect(await storedFormat(etcd)).toBe(1);
 
-  expect(await lab.sh(2, 'musterctl cluster finish-upgrade')).toContain('The upgrade is finished');
+  expect(await lab.try(2, 'musterctl cluster finish-upgrade')).toMatchObject({
+    stdout: expect.stringContaining('The upgrade is finished'),
+    stderr: expect.stringContaining('with their data: db.service. '),
+  });
   expect(await storedFormat(etcd)).toBe(2);
   expect(await upgradeWaitsFor(lab, 2)).toBe('');
   expect(await invocations()).toEqual(before);
