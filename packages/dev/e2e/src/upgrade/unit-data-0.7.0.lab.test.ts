@@ -1,5 +1,5 @@
 // lab: 85 s
-// needs: deb root:podman release:6898ae91a
+// needs: deb etcdctl root:podman release:6898ae91a
 import { previousCommit } from '@muster/lab/releases';
 import { testUnitDataUpgradeFrom } from './unit-data-tests.ts';
 

@@ -1,7 +1,8 @@
 import { Cluster, sleeper } from '@muster/lab/cluster';
 import { putFiles } from '@muster/lab/fixtures/podman-cluster';
 import { Lab, longLease, testLabName, untilText } from '@muster/lab/lab';
-import { buildOf, currentBuild, runningBuild } from '@muster/lab/releases';
+import { buildOf, currentBuild, previousCommit, runningBuild } from '@muster/lab/releases';
+import { UndeclaredData } from './testing/undeclared-data.ts';
 
 const service = `[Service]
 ExecStart=sleep infinity
@@ -66,6 +67,8 @@ export function testUnitDataUpgradeFrom(
 ): void {
   const lab = new Lab(testLabName(`upd${commit.slice(0, 2)}`));
   const sh = (command: string): Promise<string> => lab.sh(1, command);
+  const undeclared = commit === previousCommit ? new UndeclaredData(lab) : null;
+  let listedBeforeUpgrade: string[] | undefined;
 
   afterAll(() => lab.down());
 
@@ -82,6 +85,8 @@ export function testUnitDataUpgradeFrom(
     await sh('musterctl credential set shop-backup.env </srv/backup.env');
     await sh('musterctl apply --yes /srv/shop');
     await sh('echo before >/var/lib/db/note && musterctl data backup shop-db');
+    await undeclared?.deploy();
+    listedBeforeUpgrade = await undeclared?.listAsSetupDoes();
     if (hasUndo) await beginRestores(lab);
     const invocations = (): Promise<string> =>
       sh('systemctl show -P InvocationID shop-db shop-worker muster-lease');
@@ -110,6 +115,15 @@ export function testUnitDataUpgradeFrom(
     expect(series).toEqual([series?.[0], series?.[0]]);
     expect(await invocations()).toBe(before);
   });
+
+  if (undeclared !== null)
+    test('units with data and no Sticky= are listed, pinned without a restart, and deployed again', async () => {
+      expect(listedBeforeUpgrade).toEqual([
+        expect.stringContaining(': notes-db.service, notes-files.service, notes-index.service. '),
+      ]);
+      await undeclared.expectPinsWithoutRestart();
+      await undeclared.expectNextDeploysToPass();
+    });
 
   if (hasUndo)
     test('a restore that the release has begun ends, and one that it has finished is undone', async () => {
