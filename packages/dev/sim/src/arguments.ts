@@ -29,6 +29,7 @@ const usualMinutes: Partial<Record<Scenario, string>> = {
   rollouts: '0.5',
   restores: '0.5',
   data: '1',
+  stateful: '3',
 };
 
 export const usage = `npm run sim -- [--seeds N] [--first S] [--minutes M] [--faults KIND,… | --without KIND,…]

@@ -220,6 +220,7 @@ export const scenarios = [
   'files',
   'restores',
   'data',
+  'stateful',
   'routes',
   'blue-green',
   'rollouts',

@@ -66,6 +66,8 @@ export const invariants = {
   M2: 'muster stopped more units at once than MaxUnavailable= allows',
   /** A unit with `Sticky=yes` comes to a second machine only by `move` or `machine forget`. */
   H1: 'a sticky unit has left its data without a request',
+  /** Exempt are a file with `Sticky=no`, and one start after `data restore --empty`. */
+  H2: 'a unit that has written data has started where they are not',
   /**
    * When one machine is lost and nothing else happens, its services run elsewhere in time. No other
    * machine loses its lease or a unit, or sees an outage. docs/internals/simulation.md has the bounds.
