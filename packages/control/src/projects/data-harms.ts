@@ -22,17 +22,17 @@ function contentOf({ next, wanted }: RevisionDraft): UnitsWithFiles {
 }
 
 /** A file of an earlier revision only warns, because reverting a commit is how a sync rolls back. */
-export function changedDirectoryHarms(draft: RevisionDraft): Harm[] {
-  const { snapshot, project, next } = draft;
+function hasEarlierFile({ snapshot, project, next }: RevisionDraft, unit: string): boolean {
   const earlier = [...(snapshot.projectRevisions.get(project.name)?.values() ?? [])];
+  return earlier.some(({ units }) => units.get(unit)?.hash === next.units.get(unit)?.hash);
+}
+
+export function changedDirectoryHarms(draft: RevisionDraft): Harm[] {
   const changed = unitsWithNewFile(draft).map(({ name }) => name);
-  return leftDataHarms(snapshot, contentOf(draft), changed).map((harm) => {
-    const hash = next.units.get(harm.unit)?.hash;
-    return {
-      ...harm,
-      isDeployed: earlier.some(({ units }) => units.get(harm.unit)?.hash === hash),
-    };
-  });
+  return leftDataHarms(draft.snapshot, contentOf(draft), changed).map((harm) => ({
+    ...harm,
+    isDeployed: hasEarlierFile(draft, harm.unit),
+  }));
 }
 
 /**
@@ -55,13 +55,19 @@ export function renamedDirectoryHarms(draft: RevisionDraft): Harm[] {
   if (left === undefined) return [];
 
   return unitsWithNewFile(draft).flatMap(({ name: unit, desiredState }) => {
-    const isKnown = snapshot.units.has(templateOrName(unit)) || snapshot.pins.has(unit);
+    const isKnown = snapshot.units.has(templateOrName(unit));
     if (isKnown || pins.has(unit) || desiredState === 'inactive') return [];
     const { isSticky, data } = currentFactsOf(after, unit);
     const empty = isSticky ? data.filter((path) => !isUsedByOther(snapshot, unit, path)) : [];
     if (empty.length === 0) return [];
-    const message = `it would start with an empty ${shortList(empty)}, while the data of ${left.unit} stay in ${left.place}: for a rename, write out that old name in its file. If the two are unrelated, remove ${left.unit} in a deploy of its own`;
-    return { unit, message, consent: 'Sticky=no' };
+    const returns = snapshot.pins.has(unit);
+    const message = `it would start with ${returns ? 'its earlier' : 'an empty'} ${shortList(empty)}, while the data of ${left.unit} stay in ${left.place}: for a rename, write out that old name in its file. If the two are unrelated, remove ${left.unit} in a deploy of its own`;
+    return {
+      unit,
+      message,
+      consent: 'Sticky=no',
+      isDeployed: returns && hasEarlierFile(draft, unit),
+    };
   });
 }
 

@@ -16,11 +16,9 @@ import { templateOrName } from '@muster/core/unit-file/unit-name';
 import type { Harm } from './harms.ts';
 import { pinnedMachineName } from '../render/left-data.ts';
 
-/** Returns the machine on which a unit may have written data, if any. */
+/** Returns the machine on which a unit may have written data, or waits to take some over. */
 export function dataLocationOf(snapshot: ClusterSnapshot, unit: string): StickyPinFields | null {
-  const pin = snapshot.pins.get(unit);
-  if (pin?.inheritedFrom !== undefined) return null;
-  return pin ?? holderAssignmentsOf(snapshot, unit)[0] ?? null;
+  return snapshot.pins.get(unit) ?? holderAssignmentsOf(snapshot, unit)[0] ?? null;
 }
 
 /** Whether one of these directories or volumes has the path. */

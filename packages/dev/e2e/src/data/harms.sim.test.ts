@@ -1,3 +1,5 @@
+import { planDataRestore } from '@muster/control/data/plan-data-restore';
+import { createExplainer } from '@muster/scheduler/explain/explainer';
 import { ProjectCluster, service, template } from '../projects/project-cluster.ts';
 import type { Units } from '../projects/project-cluster.ts';
 
@@ -35,6 +37,21 @@ describe('a changed directory', () => {
     expect(await refusalsOf(db('new'))).toEqual([expect.stringMatching(left)]);
   });
 
+  test('is refused while the renamed unit waits for its machine', async () => {
+    await cluster.apply({ units: [db('db')] });
+    const [home = 0] = await cluster.where('db.service');
+    cluster.via = 3 - home;
+    await cluster.machine(home).kill();
+    cluster.store.expireLease(`m${home}`);
+    await cluster.clock.advance(30_000);
+    await cluster.begin({ units: [unit('store', 'StateDirectory=db')], prune: true });
+    await cluster.clock.advance(5_000);
+    expect((await cluster.snapshot()).pins.get('store.service')?.inheritedFrom).toBeDefined();
+    expect(await refusalsOf(unit('store', 'StateDirectory=new'))).toEqual([
+      expect.stringMatching(/^store.service: .* stay in \/var\/lib\/db on/),
+    ]);
+  });
+
   test('only warns in a rollback, and passes in a reverted commit', async () => {
     await cluster.apply({ units: [service('db')] });
     await cluster.apply({ units: [db('db')] });
@@ -62,6 +79,28 @@ test.each([
 ])('a rename with StateDirectory=%s and "%s"', async (directory, fleet, refusals) => {
   await cluster.apply({ units: [db('%p')] });
   expect(await refusalsOf(unit('store', `StateDirectory=${directory}`, fleet))).toEqual(refusals);
+});
+
+test('a rename with %p is refused although the new name has had data of its own', async () => {
+  const store = (program: string) => service('store', program, lines('StateDirectory=%p'));
+  await cluster.apply({ units: [store('v1')] });
+  await cluster.apply({ units: [service('other')], prune: true });
+  await cluster.apply({ units: [db('%p')], prune: true });
+  expect(await refusalsOf(store('v2'))).toEqual([
+    expect.stringMatching(/its earlier \/var\/lib\/store, while the data of db.service/),
+  ]);
+  // This is how a sync rolls back.
+  expect(await refusalsOf(store('v1'))).toEqual([]);
+});
+
+test('an empty start is refused if it would take a tied unit away from data of its own', async () => {
+  const index = (fleet: string) => unit('index', 'StateDirectory=index', fleet);
+  await cluster.apply({ units: [db('db'), index('Conflicts=db.service')] });
+  await cluster.byHand({ ...index('MachineOf=db.service'), replace: true });
+  const snapshot = await cluster.snapshot();
+  expect(() => planDataRestore(snapshot, createExplainer(), 'index.service', undefined)).toThrow(
+    /db.service is tied to it, and would leave its data on m\d/,
+  );
 });
 
 describe('a new path of the host', () => {
