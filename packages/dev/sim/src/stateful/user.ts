@@ -57,12 +57,14 @@ export class User {
     );
   }
 
+  /** Removing a unit and then forgetting its machine gives its data up, because nothing is left to wait. */
   async forget(machine: string): Promise<void> {
-    await this.#rig.ask(
-      'forget',
-      machine,
-      forgetMachine(this.#writer(), machine, { dropsPins: true }),
-    );
+    const { data } = this.#rig;
+    const request = forgetMachine(this.#writer(), machine, { dropsPins: true });
+    if (!(await this.#rig.ask('forget', machine, request))) return;
+    for (const program of programs)
+      if (this.#folder[program].isRemoved && data.machineOf(program) === machine)
+        data.giveUp(program);
   }
 
   /** Runs `data restore --empty`, if the data of a program are on a machine that is down. */
@@ -74,14 +76,18 @@ export class User {
     await this.#rig.ask('restore --empty', unit, this.#requestEmptyRestore(unit));
   }
 
-  /** The command takes the units along that `MachineOf=` ties to the named one. */
+  /** The command also gives up the data of tied units, if they are on an absent machine. */
   async #requestEmptyRestore(unit: string): Promise<void> {
     const writer = this.#writer();
     const snapshot = (await writer.units.cluster()).snapshot();
     const { machine, units } = planDataRestore(snapshot, writer.explainer, unit, undefined);
     await requestDataOperation(writer, unit, { kind: 'restore', machine, snapshot: 'empty' });
-    for (const program of programs.filter((each) => units.some((name) => name.startsWith(each))))
-      this.#rig.data.allowEmptyStart(program, machine);
+    for (const program of programs) {
+      const isLost = !snapshot.machines.has(this.#rig.data.machineOf(program) ?? '');
+      const names = isLost ? units : [unit];
+      if (names.some((name) => name.startsWith(program)))
+        this.#rig.data.allowEmptyStart(program, machine);
+    }
   }
 
   #apply(kind: string, folder: Folder): Promise<boolean> {

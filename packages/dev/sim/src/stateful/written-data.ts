@@ -40,6 +40,10 @@ export class WrittenData {
     this.#emptyStarts.set(program, machine);
   }
 
+  giveUp(program: string): void {
+    this.#needed.delete(program);
+  }
+
   setAside(machine: string, path: string): void {
     this.#directories.delete(`${machine}:${path}`);
   }
@@ -65,7 +69,9 @@ export class WrittenData {
   #judge(machine: string, unit: string, use: Use, needed: Data): void {
     const place = `${machine}:${use.path}`;
     if (this.#directories.get(place) === needed) return this.#count('starts with the data');
-    if ((this.consents.get(use.program) ?? 0) > needed.consents)
+    // A renamed unit may be left over with a file from before the latest `Sticky=no`.
+    const isGivenUp = use.mayLoseData || use.consents < needed.consents;
+    if (isGivenUp || (this.consents.get(use.program) ?? 0) > needed.consents)
       return this.#count('starts without the data, after Sticky=no');
     if (this.#emptyStarts.get(use.program) !== machine)
       return this.#report(
