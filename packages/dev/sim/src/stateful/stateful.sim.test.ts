@@ -42,13 +42,14 @@ test('no unit starts without its data in 200 seeds [nightly]', async () => {
   const expected = [
     'starts with the data',
     'starts without the data, after Sticky=no',
-    'starts without the data, after restore --empty',
+    'starts without the data, after they were given up',
     'apply, rename: accepted',
     'apply, rename with %p: refused',
     'apply, directory: refused',
     'start --replace, directory: refused',
     'drain: accepted',
     'forget: accepted',
+    'restore --empty: accepted',
   ];
   expect(expected.filter((what) => total(what) === 0)).toEqual([]);
 });

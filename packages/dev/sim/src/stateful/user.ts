@@ -40,12 +40,12 @@ export class User {
         : edit;
     const isByHand = !isRemoved && edit !== 'rename' && edit !== 'remove' && random.chance(0.2);
     // The leader may act before the response arrives.
-    this.#rig.data.consents.set(program, folder[program].consents);
+    this.#announce(folder, program);
     const isAccepted = isByHand
       ? await this.#replace(`start --replace, ${kind}`, folder, program)
       : await this.#apply(`apply, ${kind}`, folder);
     if (isAccepted) this.#folder = folder;
-    this.#rig.data.consents.set(program, this.#folder[program].consents);
+    this.#announce(this.#folder, program);
   }
 
   async maintain(type: 'drain' | 'forced-drain' | 'uncordon' | 'rebalance'): Promise<void> {
@@ -59,12 +59,15 @@ export class User {
 
   /** Removing a unit and then forgetting its machine gives its data up, because nothing is left to wait. */
   async forget(machine: string): Promise<void> {
-    const { data } = this.#rig;
+    const { data, cluster } = this.#rig;
     const request = forgetMachine(this.#writer(), machine, { dropsPins: true });
     if (!(await this.#rig.ask('forget', machine, request))) return;
     for (const program of programs)
       if (this.#folder[program].isRemoved && data.machineOf(program) === machine)
-        data.giveUp(program);
+        data.allowEmptyStart(
+          program,
+          cluster.machines.map(({ id }) => id),
+        );
   }
 
   /** Runs `data restore --empty`, if the data of a program are on a machine that is down. */
@@ -86,8 +89,12 @@ export class User {
       const isLost = !snapshot.machines.has(this.#rig.data.machineOf(program) ?? '');
       const names = isLost ? units : [unit];
       if (names.some((name) => name.startsWith(program)))
-        this.#rig.data.allowEmptyStart(program, machine);
+        this.#rig.data.allowEmptyStart(program, [machine]);
     }
+  }
+
+  #announce(folder: Folder, program: Program): void {
+    this.#rig.data.requested(program, unitNameOf(folder, program), folder[program].consents);
   }
 
   #apply(kind: string, folder: Folder): Promise<boolean> {

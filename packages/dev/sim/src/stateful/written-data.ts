@@ -11,6 +11,8 @@ interface Data {
   readonly path: string;
   /** `Service.consents` of the file with which they were first written. */
   readonly consents: number;
+  /** The names that the program's unit has had since then. */
+  readonly units: Set<string>;
 }
 
 /** The disks of all machines. It checks H2 from their processes, and reads nothing from etcd. */
@@ -21,11 +23,11 @@ export class WrittenData {
   readonly #directories = new Map<string, Data>();
   /** The data that each program has to find when it starts. */
   readonly #needed = new Map<string, Data>();
-  /** The machine on which `data restore --empty` lets each program start once without its data. */
-  readonly #emptyStarts = new Map<string, string>();
+  /** The machines on which each program may start without its data, once. */
+  readonly #emptyStarts = new Map<string, readonly string[]>();
 
-  /** `Service.consents` of each program's latest file, which a machine may not have yet. */
-  readonly consents = new Map<string, number>();
+  /** Each program's latest file, which a machine may not have yet. */
+  readonly #latest = new Map<string, { readonly unit: string; readonly consents: number }>();
 
   constructor(report: (unit: string, seen: string) => void, count: (what: string) => void) {
     this.#report = report;
@@ -36,12 +38,13 @@ export class WrittenData {
     return this.#needed.get(program)?.machine;
   }
 
-  allowEmptyStart(program: string, machine: string): void {
-    this.#emptyStarts.set(program, machine);
+  requested(program: string, unit: string, consents: number): void {
+    this.#latest.set(program, { unit, consents });
+    this.#needed.get(program)?.units.add(unit);
   }
 
-  giveUp(program: string): void {
-    this.#needed.delete(program);
+  allowEmptyStart(program: string, machines: readonly string[]): void {
+    this.#emptyStarts.set(program, machines);
   }
 
   setAside(machine: string, path: string): void {
@@ -61,7 +64,8 @@ export class WrittenData {
     if (use === null || use.mayLoseData) return;
     const { program, path, consents } = use;
     if (consents <= (this.#needed.get(program)?.consents ?? -1)) return;
-    const data = { machine, path, consents };
+    const units = new Set([unit, this.#latest.get(program)?.unit ?? unit]);
+    const data = { machine, path, consents, units };
     this.#directories.set(`${machine}:${path}`, data);
     this.#needed.set(program, data);
   }
@@ -69,16 +73,16 @@ export class WrittenData {
   #judge(machine: string, unit: string, use: Use, needed: Data): void {
     const place = `${machine}:${use.path}`;
     if (this.#directories.get(place) === needed) return this.#count('starts with the data');
-    // A renamed unit may be left over with a file from before the latest `Sticky=no`.
-    const isGivenUp = use.mayLoseData || use.consents < needed.consents;
-    if (isGivenUp || (this.consents.get(use.program) ?? 0) > needed.consents)
+    if (use.mayLoseData || (this.#latest.get(use.program)?.consents ?? 0) > needed.consents)
       return this.#count('starts without the data, after Sticky=no');
-    if (this.#emptyStarts.get(use.program) !== machine)
+    if (use.consents < needed.consents || !needed.units.has(unit))
+      return this.#count('starts of a file that was replaced before the data were written');
+    if (this.#emptyStarts.get(use.program)?.includes(machine) !== true)
       return this.#report(
         unit,
         `${unit} starts in ${place}, and its data are in ${needed.machine}:${needed.path}`,
       );
-    this.#count('starts without the data, after restore --empty');
+    this.#count('starts without the data, after they were given up');
     this.#emptyStarts.delete(use.program);
     this.#needed.delete(use.program);
   }
