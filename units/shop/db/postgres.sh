@@ -307,26 +307,33 @@ restore() {
   finish_draft
 }
 
-has_room() {
-  (($(df --output=avail -B1 "$CACHE_DIRECTORY" | tail -n 1) >= $1))
+free_bytes() {
+  df --output=avail -B1 "$CACHE_DIRECTORY" | tail -n 1
 }
 
-# A check that has failed or was killed is repeated at the next call.
+fail_without_room() {
+  fail "The dump is not checked, because that needs at least $(numfmt --to=iec "$1") of free space."
+}
+
+# A check that has failed or was killed is repeated at the next call. One that has run out of room
+# notes in the stamp how much it needs, and fails at once for a week unless it has that.
 check() {
-  local stamp=$CACHE_DIRECTORY/checked size reserve load
+  local stamp=$CACHE_DIRECTORY/checked size reserve needed=0 free load
   discard_draft
   if [[ -e $stamp && -n $(find "$stamp" -newermt '7 days ago' ! -newermt now) ]]; then
-    echo "The last check was on $(date -r "$stamp" +%F), so none is due."
-    return
+    needed=$(<"$stamp")
+    if [[ -z $needed ]]; then
+      echo "The last check was on $(date -r "$stamp" +%F), so none is due."
+      return
+    fi
   fi
 
   # The real database may be on this disk, and needs room for its writes and its next dump.
   size=$(stat -c %s -)
   reserve=$((size + 2 ** 30))
-  if ! has_room $((reserve + 2 * size)); then
-    echo "The dump is not checked, because that needs $(numfmt --to=iec $((reserve + 2 * size))) of free space."
-    return
-  fi
+  ((needed > reserve + 2 * size)) || needed=$((reserve + 2 * size))
+  free=$(free_bytes)
+  ((free >= needed)) || fail_without_room "$needed"
 
   trap discard_draft EXIT
   start_draft "$@"
@@ -334,16 +341,15 @@ check() {
   load=$!
   # Indexes can make the data much larger than their dump.
   while kill -0 "$load" 2>/dev/null; do
-    if ! has_room "$reserve"; then
-      touch "$stamp"
-      echo 'The check is put off for a week, because it would fill the disk.'
-      return
+    if (($(free_bytes) < reserve)); then
+      echo $((free + reserve)) >"$stamp"
+      fail_without_room $((free + reserve))
     fi
     sleep 0.5
   done
   wait "$load" || fail 'The dump does not load, so its backup cannot be restored.'
 
-  touch "$stamp"
+  : >"$stamp"
   echo 'The dump loads.'
 }
 

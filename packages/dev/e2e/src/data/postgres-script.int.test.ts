@@ -171,13 +171,18 @@ describe('check', () => {
     expect(check(broken)).toEqual(failed);
   });
 
-  test('does not fill the disk', () => {
-    expect(check(backup, [1e9, 1e9]).output).toContain('is not checked');
+  test('does not fill the disk, and fails until it has room', () => {
+    const skipped = { status: 1, output: expect.stringContaining('is not checked') };
+    expect(check(backup, [1e9, 1e9])).toEqual(skipped);
     expect(left()).toEqual([]);
 
     const endless = `SELECT pg_sleep(1000);\n${backup}`;
-    expect(check(endless, [1e12, 1e9]).output).toMatch(/^The check is put off/);
+    expect(check(endless, [1e12, 1e9])).toEqual(skipped);
     expect(left()).toEqual(['checked']);
+
+    expect(check(backup)).toEqual(skipped);
+    expect(check(backup, [2e12, 2e12])).toEqual({ status: 0, output: 'The dump loads.' });
+    expect(check(backup).output).toContain('none is due');
   });
 });
 
