@@ -7,6 +7,7 @@ import type { Log } from '@muster/core/runtime/log';
 import { linkSignals } from '@muster/core/runtime/signals';
 import { openStorageProbe } from '@muster/data/machine/ask-storage';
 import { readSnapshotSummary } from '@muster/data/machine/backup-records';
+import { pauseAwareProber } from '@muster/data/machine/paused-units';
 import { UnitStartMarkers } from '@muster/data/machine/start-markers';
 import { openUnitDataHost } from '@muster/data/machine/unit-data-host';
 import type { Config } from '@muster/host/config/config-model';
@@ -107,7 +108,7 @@ function assembleAgent(
     hostClash: createConfinementCheck(context, isolation),
     firewall: firewall ?? undefined,
     tunnel: tunnel ?? undefined,
-    prober,
+    prober: pauseAwareProber(prober, clock),
     portStore: openNumberMapFile(join(config.state, 'ports.json'), log),
     upHistoryStore: openNumberMapFile(join(config.state, 'up.json'), log),
     bundles: files.bundles,

@@ -15,6 +15,7 @@ import { partialCopyText, wayBackOf } from '@muster/core/data/way-back';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { effectiveDataOperation, canUndoDataRestore } from '@muster/core/model/data-operation';
 import type { DataOperation } from '@muster/core/model/data-operation';
+import { isUpgraded } from '@muster/core/model/releases';
 import { currentBackupFaults, stoppedForBackup } from '@muster/core/status/data-backup-status';
 import { mergeTimerHistory } from '@muster/core/unit-facts/timer-history';
 import type { DataBackupsBody, DataCopiesBody, DataOperationBody } from '@muster/protocol/bodies';
@@ -257,7 +258,8 @@ function renderBackups(snapshot: ClusterSnapshot, now: number): DataBackupsBody 
       unit,
       project: snapshot.units.get(unit)?.project?.name ?? null,
       calendar: policy.calendar,
-      method: policy.method,
+      // A machine of the previous release does not pause.
+      method: policy.method === 'paused' && !isUpgraded(snapshot) ? 'live' : policy.method,
       lastSuccess: history?.lastSuccess ?? null,
       result: history?.run?.result ?? null,
       units,

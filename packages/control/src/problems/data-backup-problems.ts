@@ -47,6 +47,18 @@ export const findDamagedDataBackups: ProblemFinder = ({ snapshot }) =>
     };
   });
 
+export const findInconsistentDataBackups: ProblemFinder = ({ snapshot }) =>
+  currentBackupFaults(snapshot)
+    .filter(({ code }) => code === 'inconsistent')
+    .map(({ unit, job, machine, reason = '' }) => ({
+      subject: unit,
+      title: `The latest backup of ${unit} may be inconsistent`,
+      why: reason,
+      remedy: `Add BackupStop=yes to stop the unit for the copy, or BackupCommand= to write a dump. BackupStop=no accepts such copies.\nThen apply, and run: musterctl data backup ${unit}`,
+      units: [job],
+      machines: [machine],
+    }));
+
 export const findLongBackupStops: ProblemFinder = ({ snapshot, now }) =>
   unitsWithBackup(snapshot).flatMap((unit) => {
     const stopped = stoppedForBackup(snapshot, unit).filter(

@@ -8,6 +8,7 @@ import { findFailingClusterBackup } from './backup-storage-problems.ts';
 import {
   findDamagedDataBackups,
   findFailedDataBackups,
+  findInconsistentDataBackups,
   findLongBackupStops,
 } from './data-backup-problems.ts';
 import {
@@ -219,6 +220,7 @@ const finders: Readonly<Record<ClusterProblemCode, ProblemFinder>> = {
   'changed-by-hand': findChangesByHand,
   'data-backup-damaged': findDamagedDataBackups,
   'data-backup-failed': findFailedDataBackups,
+  'data-backup-inconsistent': findInconsistentDataBackups,
   'data-backup-overdue': findOverdueDataBackups,
   'data-start-unchecked': findUncheckedStarts,
   'data-copy-newer': findNewerDataCopies,

@@ -91,6 +91,8 @@ export function generateBackupUnits(
     .flatMap((directory) => policy.excludes.map((path) => `${directory}/${path}`));
   const secret = `/run/credstore/${backupSecretOf({ project, isConfined })}`;
   const mark = isConfined ? `[X-Backup]\nProject=${project}\n` : '';
+  // Stored jobs say `live` for both methods, and the script tells them apart.
+  const method = policy.method === 'paused' ? 'live' : policy.method;
   const service = [
     `[Unit]\nDescription=Backup of ${unit}\nAfter=network-online.target ${services}`,
     ...(isOptional ? [`ConditionPathExists=${secret}`] : []),
@@ -100,7 +102,7 @@ export function generateBackupUnits(
     `Environment="MUSTER_JOBS=${writers.filter(isJob).join(' ')}"`,
     ...(excludes.length === 0 ? [] : [`Environment="MUSTER_EXCLUDES=${excludes.join(' ')}"`]),
     ...(isConfined ? ['Environment=MUSTER_CONFINED=yes'] : []),
-    `ExecStart=/bin/bash ${dataScriptDirectory}/backup ${clusterId} ${unit} ${policy.method} ${paths.join(' ')}`,
+    `ExecStart=/bin/bash ${dataScriptDirectory}/backup ${clusterId} ${unit} ${method} ${paths.join(' ')}`,
     `[X-Fleet]\nMachineOf=${unit}\n[X-Backup]`,
     ...paths.map((path) => `Path=${path}`),
     ...dataOutside(all, group, paths).map((path) => `Omits=${path}`),

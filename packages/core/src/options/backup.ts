@@ -16,8 +16,11 @@ export const backupOptionNames = [
   'BackupExclude',
 ] as const;
 
-/** The files are copied while the units are `stopped`, after a `dump`, or `live` without either. */
-export const backupMethods = ['stopped', 'dump', 'live'] as const;
+/**
+ * The files are copied while the units are `stopped`, after a `dump`, or `live` with `BackupStop=no`.
+ * By default, the units are `paused` if they have changed files during the copy.
+ */
+export const backupMethods = ['stopped', 'dump', 'paused', 'live'] as const;
 
 export interface BackupPolicy {
   /** A value for `OnCalendar=`. */
@@ -41,7 +44,9 @@ export function readBackupPolicy(file: UnitFile): BackupPolicy | null {
   if (calendar === null || isBackupTurnedOff(file)) return null;
   const backupCommand = lastOption(file, fleetSection, 'BackupCommand');
   const restoreCommand = lastOption(file, fleetSection, 'RestoreCommand');
-  const otherwise = isSystemdTrue(lastFleetLine(file, 'BackupStop')) ? 'stopped' : 'live';
+  const stops = parseSystemdBoolean(lastFleetLine(file, 'BackupStop') ?? '');
+  const chosen = stops ? 'stopped' : 'live';
+  const otherwise = stops === null ? 'paused' : chosen;
   const method = backupCommand === null ? otherwise : 'dump';
   const excludes = optionValues(file, fleetSection, 'BackupExclude')
     .flatMap(splitWords)
@@ -92,9 +97,5 @@ export function checkBackupOptions(
         `BackupExclude=${path} is no path inside the state directory: write one such as data/cache, with only letters, digits and "_.@+-"`,
     ),
   ].filter((problem) => problem !== false);
-  if (method === 'live' && stop === null)
-    warnings.push(
-      `Backup=${calendar} copies files while they change, so a database may be inconsistent: add BackupStop=yes or BackupCommand=, or BackupStop=no to accept that`,
-    );
   return { problems, warnings };
 }

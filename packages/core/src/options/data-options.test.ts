@@ -34,9 +34,12 @@ test.each([
   expect(check(lines).problems).toEqual([expect.stringContaining(text)]);
 });
 
-test('a copy of changing files gets a warning, unless the file accepts it', () => {
-  expect(check('Backup=daily').warnings).toEqual([expect.stringContaining('inconsistent')]);
-  expect(check('Backup=daily\nBackupStop=no').warnings).toEqual([]);
+test.each([
+  ['Backup=daily', 'paused'],
+  ['Backup=daily\nBackupStop=no', 'live'],
+])('%j has the method %s, and no warning', (lines, method) => {
+  expect(unitFactsOf('db.service', textOf(lines)).backup?.method).toBe(method);
+  expect(check(lines).warnings).toEqual([]);
 });
 
 test('DiskMax= reserves its size, and names the real directory', () => {

@@ -121,8 +121,8 @@ function missingDataBackups(snapshot: ClusterSnapshot, kind: ClusterKind): Missi
   const withoutStorage = withOption.filter((unit) => !hasBackupStorage(snapshot, unit));
   if (withoutOption.length + withoutStorage.length === 0) return null;
   const options = withoutOption.every(isCompose)
-    ? '"x-muster: { Backup: daily, BackupStop: yes }" to the service'
-    : 'Backup=daily and BackupStop=yes to [X-Fleet]';
+    ? '"x-muster: { Backup: daily }" to the service'
+    : 'Backup=daily to [X-Fleet]';
   const setStorage = kind.managesEtcd
     ? `${setup} --backup restic.env`
     : 'musterctl secret set PROJECT-backup.env restic.env';

@@ -1,12 +1,17 @@
 import { backupUnitsOf } from '../data/backup-names.ts';
 import { currentFactsOf, unitsTiedTo } from '../data/directories.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import type { BackupFault } from '../model/machine.ts';
 import type { UnitState } from '../model/unit-state.ts';
 
 /** Returns the faults that machines report about the backups whose jobs they have. */
-export function currentBackupFaults({ machines, assignments }: ClusterSnapshot) {
+export function currentBackupFaults(snapshot: ClusterSnapshot) {
+  const { machines, assignments } = snapshot;
+  const isAccepted = ({ unit, code }: BackupFault): boolean =>
+    code === 'inconsistent' && currentFactsOf(snapshot, unit).backup?.method === 'live';
   return [...machines.values()].flatMap(({ id: machine, backupFaults = [] }) =>
     backupFaults
+      .filter((fault) => !isAccepted(fault))
       .map((fault) => ({ ...fault, machine, job: backupUnitsOf(fault.unit).job }))
       .filter(({ job }) => assignments.get(job)?.has(machine)),
   );

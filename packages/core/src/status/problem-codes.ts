@@ -70,6 +70,7 @@ export const clusterProblemCodes = [
   // These come last, so that no stuck rollout is taken for their consequence.
   'data-backup-damaged',
   'data-backup-failed',
+  'data-backup-inconsistent',
   'data-backup-overdue',
   'data-start-unchecked',
   'data-copy-newer',

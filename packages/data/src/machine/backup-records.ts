@@ -24,6 +24,8 @@ export interface BackupRecord {
   readonly verifiedWeek: number;
   readonly isDamaged: boolean;
   readonly hasVanished: boolean;
+  /** Why a pause has not made the latest snapshot consistent. */
+  readonly inconsistency: string | null;
   readonly error: string | null;
   /** The error of a verification that was not part of a backup. */
   readonly verifyError: string | null;
@@ -47,6 +49,7 @@ function readRecord(path: string): BackupRecord {
     verifiedWeek: Number(text('verified-week')) || 0,
     isDamaged: text('damaged') !== null,
     hasVanished: text('vanished') !== null,
+    inconsistency: text('inconsistent'),
     error: text('error'),
     verifyError: text('verify-error'),
   };
@@ -92,11 +95,12 @@ export function removeBackupRecord(unit: string): void {
 /** Returns the value of `Machine.backupFaults`. */
 export function backupFaultsOf(records: ReadonlyMap<string, BackupRecord>): BackupFault[] {
   return [...records].flatMap<BackupFault>(([unit, record]) => {
-    const { error, verifyError } = record;
+    const { error, verifyError, inconsistency } = record;
     if (record.isDamaged) return { unit, code: 'damaged' };
     const faults: BackupFault[] = record.hasVanished ? [{ unit, code: 'vanished' }] : [];
     if (error) faults.push({ unit, code: 'failed', reason: redact(error) });
     else if (verifyError) faults.push({ unit, code: 'unverified', reason: redact(verifyError) });
+    if (inconsistency !== null) faults.push({ unit, code: 'inconsistent', reason: inconsistency });
     return faults;
   });
 }

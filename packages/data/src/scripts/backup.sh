@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # The job of Backup=. Needs the other files that backup-script.ts names.
 # Arguments: the cluster's id, the unit, the method (live, dump or stopped), and the directories.
+# The method "live" pauses the units if it has to, unless the unit's file has BackupStop=no.
 # MUSTER_SERVICES and MUSTER_JOBS name the services and the oneshots that write to the directories.
 # MUSTER_EXCLUDES, if it is set, has the public paths of BackupExclude=.
 # MUSTER_CONFINED is set for a project with limits.
@@ -25,13 +26,20 @@ readonly INCOMPLETE=3
 readonly START_DELAY_LIMIT=60 START_LIMIT=900
 # Both restic and du take these options.
 EXCLUDES=()
+# These options make find skip the same paths.
+PRUNED=()
 for excluded in ${MUSTER_EXCLUDES:-}; do
   EXCLUDES+=("--exclude=$excluded" "--exclude=$(private_path "$excluded")")
+  PRUNED+=(-path "$excluded" -prune -o -path "$(private_path "$excluded")" -prune -o)
 done
 readonly REPAIR_REQUEST=/run/muster-backup-$UNIT.repair
 # This has the argument of "request-repair" during a repair.
 REPAIR=
 WORK=
+# The method in the snapshot's tags. "live" marks a snapshot that may be inconsistent.
+TAGGED_METHOD=$METHOD
+# This says why a pause has not made the snapshot consistent.
+INCONSISTENCY=
 
 # Replaces the function of directories.sh, so that "musterctl status" gets the message too.
 fail() {
@@ -296,7 +304,7 @@ final_tags() {
   kib=$(size_in_kib -c --apparent-size "${EXCLUDES[@]}" "$@" | tail -n 1)
   used=$(size_in_kib -c "${EXCLUDES[@]}" "$@" | tail -n 1)
   restore=$(machine_variable MUSTER_RESTORE_ID)
-  printf %s "series=$series,method=$METHOD,kib=$kib,used=$used,run=$tag${restore:+,restore=$restore}"
+  printf %s "series=$series,method=$TAGGED_METHOD,kib=$kib,used=$used,run=$tag${restore:+,restore=$restore}"
   if is_unchecked "$UNIT"; then
     printf ,start=unchecked
   fi
@@ -347,6 +355,8 @@ finish_backup() {
   [[ -n $id ]] || fail 'the snapshot could not be marked as complete'
   record backed-up
   record tags "$tags" || true
+  rm -f "$RECORD/inconsistent"
+  [[ -z $INCONSISTENCY ]] || record inconsistent "$INCONSISTENCY" || true
   record_output snapshots list_snapshots
   record_output files list_files "${@:3}"
   mapfile -t drafts < <(snapshot_ids '"draft"' <<<"$json")
@@ -366,8 +376,8 @@ finish_backup() {
   fi
 
   rm -f "$RECORD/attempts" "$RECORD/stops" "$RECORD/verify-error"
-  if [[ $METHOD == live ]]; then
-    echo 'The files were copied while they could change, so they may be inconsistent.'
+  if [[ -n $INCONSISTENCY ]]; then
+    echo "warning: the snapshot may be inconsistent. $INCONSISTENCY" >&2
   fi
   echo "$UNIT is backed up as the snapshot ${id::8}."
 }
@@ -384,6 +394,89 @@ back_up_live() {
     fi
   done
   fail 'restic could not read all files'
+}
+
+# Jobs have the same text with and without BackupStop=no, so this asks the unit's own file.
+accepts_live_copy() {
+  local value
+  value=$(systemctl cat "$UNIT" 2>/dev/null | sed -n 's/^BackupStop=//p' | tail -n 1) || true
+  [[ ${value,,} =~ ^[\"\']?(n|f|off|0) ]]
+}
+
+# Prints a text that is the same twice only if nothing that restic copies has changed in between.
+data_digest() {
+  metadata_digest "$@" "${PRUNED[@]}" 2>/dev/null || date +%s%N
+}
+
+# Whether the last copy is incomplete only because files were deleted during it.
+have_files_only_vanished() {
+  local errors
+  errors=$(grep '^error' "$WORK/errors") && ! grep -qv 'no such file or directory' <<<"$errors"
+}
+
+# Sets INCONSISTENCY if the files have changed all the same. Returns 1 if the copy is incomplete.
+save_draft_in_pause() {
+  local tag=$1 pauser status=0 after is_in_time=true
+  shift
+  # shellcheck disable=SC2086 # These are lists of unit names.
+  prepare_pause $MUSTER_SERVICES $MUSTER_JOBS
+  # restic reads this pipe after it has opened the repository, which thus adds nothing to the pause.
+  mkfifo "$WORK/no-excludes"
+  (
+    exec 5>"$WORK/no-excludes"
+    begin_pause
+    data_digest "$@" >"$WORK/digest"
+  ) &
+  pauser=$!
+  (
+    renice -n 0 -p "$BASHPID" &>/dev/null || true
+    save_draft "$tag" "$PATIENCE" "--exclude-file=$WORK/no-excludes" "$@"
+  ) || status=$?
+  kill "$pauser" 2>/dev/null || true
+  after=$(data_digest "$@")
+  end_pause || is_in_time=false
+  [[ ! -e $WORK/failure ]] || exit 1
+
+  if [[ $after == "$(cat "$WORK/digest" 2>/dev/null)" ]]; then
+    return "$status"
+  elif [[ $is_in_time == false ]]; then
+    INCONSISTENCY="The files kept changing, and a pause of $PAUSE_MS ms was too short to copy them."
+  else
+    INCONSISTENCY='The files were changed during the copy by a process that muster cannot pause.'
+  fi
+  ((status == 0)) || have_files_only_vanished
+}
+
+back_up_with_pause() {
+  local series=$1 tag=$RUN_ID before began
+  shift
+  # After a long copy, another one leaves fewer changes for the pause.
+  while ((++tag < RUN_ID + 3)); do
+    began=$SECONDS
+    # A write to a mapped file changes its times only if the page was clean.
+    sync -f "$@" || true
+    before=$(data_digest "$@")
+    if save_draft "$tag" "$PATIENCE" "$@" && [[ $(data_digest "$@") == "$before" ]]; then
+      TAGGED_METHOD=unchanged
+      finish_backup "$series" "$tag" "$@"
+      return
+    fi
+    ((SECONDS - began > 10)) || break
+  done
+
+  tag=$((RUN_ID + 3))
+  sync -f "$@" || true
+  save_draft_in_pause "$tag" "$@" || fail 'restic could not read all files'
+  [[ -n $INCONSISTENCY ]] || TAGGED_METHOD=paused
+  finish_backup "$series" "$tag" "$@"
+}
+
+back_up_without_method() {
+  if accepts_live_copy; then
+    back_up_live "$@"
+  else
+    back_up_with_pause "$@"
+  fi
 }
 
 back_up_with_dump() {
@@ -457,7 +550,7 @@ request_repair() {
 }
 
 case $METHOD in
-  live) main back_up_live "$@" ;;
+  live) main back_up_without_method "$@" ;;
   dump) main back_up_with_dump "$@" ;;
   stopped) main back_up_stopped "$@" ;;
   verify) verify_only ;;

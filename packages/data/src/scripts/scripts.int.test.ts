@@ -339,6 +339,7 @@ describe('backup', () => {
 
   test('repeats an incomplete copy, and marks only the last one as complete', () => {
     write(`${db}/file`, 'data');
+    fakeProgram('systemctl', 'echo BackupStop=no');
     expect(backUp(3, 0)).toContain('db.service is backed up as the snapshot 01234567.');
     const calls = read('/run/calls');
     const drafts = [...new Set(calls.match(/(?<=draft,)\d+(?= \/var\/lib\/db$)/gm))];
@@ -348,6 +349,7 @@ describe('backup', () => {
 
   test.each([[[1]], [[3, 1]], [[3, 3, 3]]])('expires nothing after the statuses %j', (statuses) => {
     write(`${db}/file`, 'data');
+    fakeProgram('systemctl', 'echo BackupStop=no');
     expect(() => backUp(...statuses)).toThrow('status 1');
     expect(read('/run/calls').match(/^\w+/gm)).toEqual(['unlock', ...statuses.map(() => 'backup')]);
   });
@@ -431,6 +433,45 @@ describe('backup', () => {
     expect(() =>
       backUpWith(`[[ $1 != forget ]] || { echo 'Fatal: no space' >&2; exit 1; }`),
     ).toThrow('restic forget has failed');
+  });
+
+  describe('without a method', () => {
+    const method = () => /method=(\w+)/.exec(read(`${record}/tags`))?.[1];
+    /** Like the real one, this restic reads its excludes before it copies. */
+    const whileCopying = (lines: string): string =>
+      backUpWith(`[[ ! $* =~ --exclude-file=([^ ]+) ]] || cat "\${BASH_REMATCH[1]}"
+        if [[ $1 == backup ]]; then ${lines}; fi`);
+    const failsWith = (reason: string): string =>
+      `echo >>${db}/file; echo 'error: open ${db}/journal: ${reason}' >&2; exit 3`;
+
+    beforeEach(() => fakeProgram('systemctl', 'true'));
+
+    test('copies once if only excluded files change', () => {
+      variables = { MUSTER_EXCLUDES: `${db}/cache` };
+      write(`${db}/cache/a`, '');
+      whileCopying(`echo >>${db}/cache/a`);
+      expect(read('/run/calls').match(/^backup/gm)).toHaveLength(1);
+      expect(method()).toBe('unchanged');
+    });
+
+    test('keeps and marks a snapshot whose files change and vanish, until one is consistent', () => {
+      expect(whileCopying(failsWith('no such file or directory'))).toContain('is backed up');
+      expect(method()).toBe('live');
+      expect(read(`${record}/inconsistent`)).toContain('cannot pause');
+
+      whileCopying(`[[ $* == *--exclude-file* ]] || echo >>${db}/file`);
+      expect(method()).toBe('paused');
+      expect(list(record)).not.toContain('inconsistent');
+    });
+
+    test('fails for a file that cannot be read', () => {
+      expect(() => whileCopying(failsWith('input/output error'))).toThrow('could not read all');
+    });
+
+    test('fails if the second copy cannot open the repository', () => {
+      const lines = `echo >>${db}/file; [[ $* != *--exclude-file* ]] || { echo refused >&2; exit 1; }`;
+      expect(() => backUpWith(lines)).toThrow('the copy has failed: refused');
+    });
   });
 
   describe('with BackupCommand=', () => {

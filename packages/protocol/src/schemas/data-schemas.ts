@@ -37,7 +37,9 @@ export const dataBackupsResponse = snapshotResponse('DataBackups', {
       units: stringList('The units that share its machine and its backup, including itself.'),
       omitted: stringList('Their data that the backup leaves out.'),
       stopped: stringList('The units that are stopped for a copy now.'),
-      faults: stringList('Any of `failed`, `unverified`, `damaged` and `vanished`.'),
+      faults: stringList(
+        'Any of `failed`, `unverified`, `damaged`, `vanished` and `inconsistent`.',
+      ),
     }),
   ),
 });

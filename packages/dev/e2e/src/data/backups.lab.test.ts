@@ -1,4 +1,4 @@
-// lab: 120 s
+// lab: 135 s
 // needs: caddy nginx postgresql redis root:podman
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { spawn } from 'node:child_process';
@@ -139,6 +139,34 @@ test('SQLite is dumped while it is written, and PostgreSQL stops for its copy', 
   await untilText(() => psql(2, 'SELECT count(*) FROM notes'), '1000');
   await untilText(() => ctl('status'), /(?:Data of \S+ last good backup \w+ ago\s*){2}/);
   await untilHealthy();
+});
+
+test('a backup without a method pauses a busy SQLite database, and is consistent', async () => {
+  await putFiles(lab, 1, {
+    '/srv/bank/write': `sqlite3 app.db 'CREATE TABLE accounts AS SELECT 0 n, randomblob(3500) FROM generate_series(1, 4000)'
+      systemd-notify --ready
+      while echo 'BEGIN; UPDATE accounts SET n=n-1 WHERE rowid=1; UPDATE accounts SET n=n+1 WHERE rowid=4000; COMMIT;'
+      do sleep 0.01; done | sqlite3 -cmd 'PRAGMA synchronous=off' app.db`,
+    '/srv/bank/bank.service': `[Service]
+Type=notify
+NotifyAccess=all
+ExecStart=sh /opt/write
+StateDirectory=%p
+WorkingDirectory=%S/%p
+[X-Fleet]
+Files=write:/opt/write
+Sticky=yes
+MinReadySec=0
+Backup=2099-01-01
+`,
+  });
+  await ctl('credential set bank-backup.env backup.env');
+  await ctl('apply --yes --project bank bank');
+  expect(await ctl('data backup bank')).toContain('Paused bank.service');
+  const check = `cd "$(mktemp -d)"; musterctl data get bank /var/lib/bank </dev/null | tar -x
+    sqlite3 "$(find . -name app.db)" 'PRAGMA integrity_check; SELECT sum(n) FROM accounts'`;
+  expect(await lab.sh(1, check)).toBe('ok\n0');
+  await ctl('destroy --yes --project bank');
 });
 
 test('the units start again if the backup and musterd die during the copy [nightly]', async () => {

@@ -291,6 +291,7 @@ const problemCases: Readonly<Record<string, Change>> = {
   'changed-by-hand': follows({ byHand: { why: 'stopped' } }),
   'data-backup-damaged': backupFault('damaged'),
   'data-backup-failed': backupFault('failed'),
+  'data-backup-inconsistent': backupFault('inconsistent'),
   'data-backup-overdue': all(),
   'data-start-unchecked': all(
     machine({ uncheckedStarts: [{ unit: db, hasSnapshots: true }] }),

@@ -21,7 +21,7 @@ export function dataBackupText(
     stopped.length > 0 && `it has stopped ${stopped.join(', ')}`,
     faults.includes('damaged') && 'the repository is damaged',
     faults.includes('vanished') && 'earlier snapshots are gone',
-    method === 'live' && 'may be inconsistent',
+    (method === 'live' || faults.includes('inconsistent')) && 'may be inconsistent',
     omitted.length > 0 && `leaves out ${escapeControls(shortList(omitted))}`,
   ];
   return parts.filter(Boolean).join('; ');
