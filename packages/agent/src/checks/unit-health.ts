@@ -134,6 +134,7 @@ export class UnitHealthMonitor {
   close(): void {
     this.#loops.close();
     this.#mounted.close();
+    this.#containers.close();
   }
 
   /** Returns the problem of a service that has lost its mounts, or null. Call `observe` first. */

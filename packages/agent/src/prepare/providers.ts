@@ -54,7 +54,7 @@ export function createProviders(
     fileBundleProvider(options),
     dataHost && backupFilesProvider(dataHost),
     options.proxy && proxyProvider(options.proxy, options),
-    containers && imageProvider(containers),
+    containers && imageProvider(containers, options.clock),
     timerStampProvider(options),
   ].filter((provider) => provider !== undefined);
 }

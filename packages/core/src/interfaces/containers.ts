@@ -1,4 +1,5 @@
 import type { ImageInBundle } from '../files/bundle-mounts.ts';
+import type { VolumeCheck } from '../model/assignment.ts';
 import type { Digest } from '../model/bundle.ts';
 import type { RunningContainer } from '../model/unit-state.ts';
 
@@ -10,6 +11,14 @@ export interface QuadletSource {
   /** The image in the unit's own files, if any. It stays while `isKept` holds for its bundle. */
   readonly storedImage?:
     (ImageInBundle & { readonly isKept: (bundle: Digest) => Promise<boolean> }) | null;
+  /** If set, `provideImages` refuses an image with such a `VOLUME` that no mount covers. */
+  readonly volumeCheck?: VolumeCheck | undefined;
+}
+
+export interface InspectedContainer {
+  readonly container: RunningContainer;
+  /** Whether one of its `unkeptVolumes` has new data now. It runs no program, and never rejects. */
+  hasNewData(path: string): Promise<boolean>;
 }
 
 /**
@@ -29,7 +38,7 @@ export interface ContainerRuntime {
     signal: AbortSignal,
   ): Promise<void>;
   /** Returns undefined if the unit has no running container. */
-  inspect(source: Pick<QuadletSource, 'unit' | 'text'>): Promise<RunningContainer | undefined>;
+  inspect(source: Pick<QuadletSource, 'unit' | 'text'>): Promise<InspectedContainer | undefined>;
 }
 
 export interface ImageQuery {

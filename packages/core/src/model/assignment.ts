@@ -14,6 +14,9 @@ export const assignmentRoles = ['holder', 'successor', 'released'] as const;
 
 export type AssignmentRole = (typeof assignmentRoles)[number];
 
+/** Which `VOLUME`s of an image need a mount: `all`, or those `added` since the image that runs now. */
+export type VolumeCheck = 'all' | 'added';
+
 /**
  * The leader's order to one machine about one unit, stored under `assignment/<machine>/<unit>`.
  * Only the leader writes it.
@@ -59,6 +62,8 @@ export interface Assignment {
    * global, on another one. The change then fails if an unmet condition skips the unit.
    */
   readonly wasUp?: true;
+  /** A deploy brings this container, so the agent refuses it if it would lose data at each stop. */
+  readonly volumeCheck?: VolumeCheck;
   /**
    * Only for a job with `Once=yes`: the run for its current content, copied from `runs/<unit>`.
    * Null if no run exists yet, in which case the job must not start.

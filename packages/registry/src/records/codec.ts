@@ -138,6 +138,7 @@ export function encodeAssignment(a: Omit<Assignment, 'modRevision'>, nonce: stri
     isLeaving,
     isPaused: a.isPaused,
     wasUp: a.wasUp,
+    volumeCheck: a.volumeCheck,
     stamp: a.stamp,
     backup: a.backup,
     directories: a.directories,
@@ -156,6 +157,7 @@ export function parseAssignment(
     const starts = f.optionalCount('starts');
     const credentialRevision = f.optionalCount('credentialRevision');
     const directories = field.optional(field.texts)(f, 'directories');
+    const volumeCheck = f.optionalText('volumeCheck');
     return {
       unit: at.unit,
       machine: at.machine,
@@ -182,6 +184,7 @@ export function parseAssignment(
       })),
       ...(directories === undefined ? {} : { directories }),
       ...(f.isMarked('wasUp') ? { wasUp: true } : {}),
+      ...(volumeCheck === 'all' || volumeCheck === 'added' ? { volumeCheck } : {}),
       ...(isRecordWithBundles(f) ? { hasTrees: true } : {}),
       ...(isOnceRecord(f) ? { run: null, ...f.optionalPart('run', readOnceJobRun) } : {}),
       ...field.readTimestampField(f),

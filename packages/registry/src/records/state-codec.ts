@@ -25,7 +25,12 @@ const addOptionalFields = field.tableReader<Pick<UnitState, OptionalName>>({
   check: field.optional(field.objectWith(parseCheckState)),
   crash: field.optional(field.objectWith(parseCrashRecord)),
   container: field.optional(
-    field.object({ image: field.text, imageId: field.text, unkeptVolumes: field.texts }),
+    field.object({
+      image: field.text,
+      imageId: field.text,
+      unkeptVolumes: field.texts,
+      writtenVolumes: field.optional(field.texts),
+    }),
   ),
   wasUp: field.trueOrAbsent,
   cutsRequests: field.trueOrAbsent,

@@ -29,6 +29,7 @@ import { fileChangeNeedsRestart, withAssignedFileHash } from '../model/rolling-u
 import { copyKey } from '../hosts/copy-key.ts';
 import { newFailoverHistory } from './failover-history.ts';
 import { decideJobRuns, isSameJobRun } from './runs.ts';
+import { withVolumeCheck } from './volume-check.ts';
 import { latestCredentialRevision } from '../model/credential-index.ts';
 import { stickyPinOf } from '../constraints/sticky.ts';
 
@@ -69,7 +70,7 @@ export function addPlacementChange(plan: PlanState, name: string, wanted: Desire
     .map((next) =>
       wanted.has(next.machine) && wasUp(plan, next) ? { ...next, wasUp: true as const } : next,
     )
-    .map((next) => withBundleMark(snapshot, next));
+    .map((next) => withBundleMark(snapshot, withVolumeCheck(plan, next)));
   const removed = unwanted.filter((stored) => !leaving.includes(stored));
   const withdraw = removed.map((stored) => {
     return { machine: stored.machine, reason: withdrawalReason(plan, stored, wanted) };

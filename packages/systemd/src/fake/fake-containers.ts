@@ -1,4 +1,8 @@
-import type { ContainerRuntime, QuadletSource } from '@muster/core/interfaces/containers';
+import type {
+  ContainerRuntime,
+  InspectedContainer,
+  QuadletSource,
+} from '@muster/core/interfaces/containers';
 import type { RunningContainer } from '@muster/core/model/unit-state';
 import { neededImages } from '@muster/core/quadlet/images';
 import type { Clock } from '@muster/core/runtime/clock';
@@ -15,6 +19,10 @@ export class FakeContainers implements ContainerRuntime {
   readonly unknownKeys = new Set<string>();
   /** The results of `inspect`, by unit. */
   readonly running = new Map<string, RunningContainer | Error>();
+  /** The paths in which containers have new data. */
+  readonly written = new Set<string>();
+  /** The `volumeCheck` of the latest start, by unit. */
+  readonly volumeChecks = new Map<string, QuadletSource['volumeCheck']>();
   version = 'test';
   generated = 0;
   pulls = 0;
@@ -31,17 +39,18 @@ export class FakeContainers implements ContainerRuntime {
     throw new Error(`unsupported key '${wrong.name}' in group '${wrong.section}'`);
   }
 
-  async inspect({ unit }: Pick<QuadletSource, 'unit'>): Promise<RunningContainer | undefined> {
+  async inspect({ unit }: Pick<QuadletSource, 'unit'>): Promise<InspectedContainer | undefined> {
     const found = this.running.get(unit);
     if (found instanceof Error) throw found;
-    return found;
+    return found && { container: found, hasNewData: async (path) => this.written.has(path) };
   }
 
   async provideImages(
-    { unit, text }: QuadletSource,
+    { unit, text, volumeCheck }: QuadletSource,
     onPull: (image: string) => void,
     signal: AbortSignal,
   ): Promise<void> {
+    this.volumeChecks.set(unit, volumeCheck);
     for (const { source } of neededImages(parseUnitFile(text), unit)) {
       if (this.images.has(source)) continue;
       this.pulls += 1;

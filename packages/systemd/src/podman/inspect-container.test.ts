@@ -15,7 +15,8 @@ const source = {
 test('only the anonymous volumes that the unit has not asked for are reported', async () => {
   const inspected = JSON.stringify([{ Image: 'ab', ImageName: 'r.test/db:1', Mounts }]);
   expect(
-    await inspectContainer(source, async (verb) => (verb === 'ps' ? 'c1\n' : inspected)),
+    (await inspectContainer(source, async (verb) => (verb === 'ps' ? 'c1\n' : inspected)))
+      ?.container,
   ).toEqual({ image: 'r.test/db:1', imageId: 'ab', unkeptVolumes: ['/var/db/data'] });
 });
 

@@ -1,11 +1,12 @@
 import { posix } from 'node:path';
-import type { QuadletSource } from '@muster/core/interfaces/containers';
-import type { RunningContainer } from '@muster/core/model/unit-state';
+import type { InspectedContainer, QuadletSource } from '@muster/core/interfaces/containers';
 import { neededImages, splitArguments } from '@muster/core/quadlet/images';
 import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 import { optionValues, parseUnitFile } from '@muster/core/unit-file/parser';
 import type { UnitFile } from '@muster/core/unit-file/parser';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import { PodmanError } from './podman-error.ts';
+import { hasNewFile } from './volume-files.ts';
 
 /** Runs podman, and returns its output. @throws {PodmanError} */
 export type RunPodman = (...args: string[]) => Promise<string>;
@@ -13,14 +14,16 @@ export type RunPodman = (...args: string[]) => Promise<string>;
 interface Inspected {
   readonly Image: string;
   readonly ImageName: string;
-  readonly Mounts: readonly { readonly Name?: string; readonly Destination: string }[] | null;
+  readonly Created: string;
+  readonly State: { readonly StartedAt: string };
+  readonly Mounts: readonly { Name?: string; Source: string; Destination: string }[] | null;
 }
 
 /** Returns the running container of a unit, or undefined if podman has none with an image. */
 export async function inspectContainer(
   { unit, text }: Pick<QuadletSource, 'unit' | 'text'>,
   podman: RunPodman,
-): Promise<RunningContainer | undefined> {
+): Promise<InspectedContainer | undefined> {
   if (!/^\[Container\]/m.test(text)) return undefined;
   const file = parseUnitFile(text);
   const args = neededImages(file, unit)[0]?.globalArgs ?? [];
@@ -30,32 +33,53 @@ export async function inspectContainer(
   const [found] = JSON.parse(await podman(...args, 'container', 'inspect', id)) as Inspected[];
   if (!found?.Image) return undefined;
   // podman names an anonymous volume with 64 hex digits, and removes it with the container.
-  const anonymous = (found.Mounts ?? [])
-    .filter(({ Name = '' }) => /^[0-9a-f]{64}$/.test(Name))
-    .map(({ Destination }) => Destination);
-  const unkeptVolumes = undeclaredPaths(file, anonymous);
-  return { image: found.ImageName, imageId: found.Image, unkeptVolumes };
+  const anonymous = new Map(
+    (found.Mounts ?? [])
+      .filter(({ Name = '' }) => /^[0-9a-f]{64}$/.test(Name))
+      .map(({ Destination, Source }) => [posix.resolve('/', Destination), Source]),
+  );
+  const unkeptVolumes = undeclaredPaths(file, [...anonymous.keys()]);
+  return {
+    container: { image: found.ImageName, imageId: found.Image, unkeptVolumes },
+    hasNewData: (path) =>
+      hasNewFile(anonymous.get(path) ?? '', {
+        createdAt: Date.parse(found.Created),
+        startedAt: Date.parse(found.State.StartedAt),
+      }),
+  };
 }
 
 /**
- * Refuses a Compose service that does not mount a `VOLUME` of its image. Docker would keep those
- * data, but no pin, move or backup could know of them.
+ * Refuses a container that does not mount a `VOLUME` of its image. podman would delete those data
+ * at each stop, and no pin, move or backup could know of them.
  */
-export async function assertComposeVolumesListed(
-  unit: string,
-  text: string,
+export async function assertVolumesMounted(
+  { unit, text, volumeCheck }: Pick<QuadletSource, 'unit' | 'text' | 'volumeCheck'>,
   podman: RunPodman,
 ): Promise<void> {
-  if (!text.includes('\n[X-Compose]\n') || unitFactsOf(unit, text).mayLoseData) return;
+  if (volumeCheck === undefined || unitFactsOf(unit, text).mayLoseData) return;
   const file = parseUnitFile(text);
   const [image] = neededImages(file, unit);
   if (image === undefined) return;
-  const output = await podman(...image.globalArgs, 'image', 'inspect', '--', image.name);
-  const [found] = JSON.parse(output) as { Config?: { Volumes?: object } }[];
-  const paths = undeclaredPaths(file, Object.keys(found?.Config?.Volumes ?? {})).join(', ');
-  if (paths === '') return;
+  const unmountedIn = async (name: string): Promise<string[]> => {
+    const output = await podman(...image.globalArgs, 'image', 'inspect', '--', name);
+    const [found] = JSON.parse(output) as { Config?: { Volumes?: object } }[];
+    return undeclaredPaths(file, Object.keys(found?.Config?.Volumes ?? {}));
+  };
+  let paths = await unmountedIn(image.name);
+  if (paths.length > 0 && volumeCheck === 'added') {
+    const running = await inspectContainer({ unit, text }, podman);
+    const known = running === undefined ? paths : await unmountedIn(running.container.imageId);
+    paths = paths.filter((path) => !known.includes(path));
+  }
+  const [path] = paths;
+  if (path === undefined) return;
+  const volume = `${parseUnitName(unit).stem.replace('@', '-')}-${posix.basename(path)}`;
+  const remedy = text.includes('\n[X-Compose]\n')
+    ? `list that under the service's "volumes", or under "tmpfs" if it may be lost`
+    : `add Volume=${volume}:${path} to [Container] to keep them, or Tmpfs=${path} to give them up`;
   throw new PodmanError(
-    `its image keeps data in ${paths}, which each stop would delete: list that under the service's "volumes", or add "x-muster: { Sticky: no }" if all its data may be lost`,
+    `its image keeps data in ${paths.join(', ')}, which each stop would delete: ${remedy}`,
   );
 }
 

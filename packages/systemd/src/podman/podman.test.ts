@@ -13,6 +13,8 @@ import { bundleImageRepository } from '@muster/core/files/bundle-mounts';
 import { optionValues, parseUnitFile } from '@muster/core/unit-file/parser';
 import { ManagedUnitFiles } from '../files/unit-files.ts';
 import { podmanVersionReader } from './generator.ts';
+import type { QuadletSource } from '@muster/core/interfaces/containers';
+import { assertVolumesMounted } from './inspect-container.ts';
 import { Podman } from './podman.ts';
 
 const source = { unit: 'web@1.service', hash: 'a'.repeat(40), text: '[Container]\nImage=web:1\n' };
@@ -164,10 +166,17 @@ describe('an image for another processor', () => {
 
 describe('an image with a VOLUME', () => {
   const compose = '[X-Compose]\nService=web';
-  const provideFor = (lines: string): Promise<void> => {
+  const provideFor = (
+    lines: string,
+    check: Pick<QuadletSource, 'volumeCheck'> = { volumeCheck: 'all' },
+  ): Promise<void> => {
     fake('podman', `echo '[{"Config":{"Volumes":{"/db/data/":{}}}}]'`);
     const text = `${source.text}${lines}\n`;
-    return podman.provideImages({ ...source, text }, () => {}, new AbortController().signal);
+    return podman.provideImages(
+      { ...source, text, ...check },
+      () => {},
+      new AbortController().signal,
+    );
   };
 
   test.each(['', 'Volume=v:/db', 'Volume=/db/data:/other'])(
@@ -185,8 +194,33 @@ describe('an image with a VOLUME', () => {
     expect(provideFor(`${line}\n${compose}`)).resolves.toBeUndefined(),
   );
 
-  test('is not inspected for other units', async () => {
-    await provideFor('');
+  test('is refused for a Quadlet file, with the lines that keep it and give it up', () =>
+    expect(provideFor('')).rejects.toThrow(/Volume=web-1-data:\/db\/data .* Tmpfs=\/db\/data /));
+
+  test.each([
+    ['{"/db/data":{}}', true],
+    ['{}', false],
+  ])('replaces a running one with the volumes %s: %s', async (volumes, isAccepted) => {
+    const answers: Record<string, string> = {
+      ps: 'c1',
+      c1: '[{"Image":"old"}]',
+      old: `[{"Config":{"Volumes":${volumes}}}]`,
+    };
+    const run = async (...args: string[]) =>
+      answers[args[0] ?? ''] ??
+      answers[args.at(-1) ?? ''] ??
+      '[{"Config":{"Volumes":{"/db/data":{}}}}]';
+    const checked = assertVolumesMounted({ ...source, volumeCheck: 'added' }, run);
+    expect(
+      await checked.then(
+        () => true,
+        () => false,
+      ),
+    ).toBe(isAccepted);
+  });
+
+  test('is not inspected outside of a deploy', async () => {
+    await provideFor('', {});
     expect(calls()).toEqual(['podman']);
   });
 });

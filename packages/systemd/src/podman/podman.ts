@@ -6,9 +6,9 @@ import type {
   ImageDescription,
   ImageInspector,
   ImageQuery,
+  InspectedContainer,
   QuadletSource,
 } from '@muster/core/interfaces/containers';
-import type { RunningContainer } from '@muster/core/model/unit-state';
 import { quadletGeneratorPaths } from '@muster/core/quadlet/generator';
 import { neededImages } from '@muster/core/quadlet/images';
 import type { NeededImage } from '@muster/core/quadlet/images';
@@ -25,7 +25,7 @@ import { runQuadletGenerator } from './generator.ts';
 import { withImageCheck } from './image-check.ts';
 import { foreignImageProblem } from './image-platform.ts';
 import { ImagePuller, pullFailureReason } from './image-pulls.ts';
-import { assertComposeVolumesListed, inspectContainer } from './inspect-container.ts';
+import { assertVolumesMounted, inspectContainer } from './inspect-container.ts';
 import { PodmanError } from './podman-error.ts';
 import { PulledImages } from './pulled-images.ts';
 import type { PulledImagesOptions } from './pulled-images.ts';
@@ -108,7 +108,7 @@ export class Podman implements ContainerRuntime, ImageInspector {
   }
 
   async provideImages(
-    { unit, text, storedImage }: QuadletSource,
+    { unit, text, storedImage, volumeCheck }: QuadletSource,
     onPull: (image: string) => void,
     signal: AbortSignal,
   ): Promise<void> {
@@ -139,10 +139,10 @@ export class Podman implements ContainerRuntime, ImageInspector {
       }
       await this.#assertRunnable(image, isUsable ? found.id : null);
     }
-    await assertComposeVolumesListed(unit, text, (...args) => this.#run(args));
+    await assertVolumesMounted({ unit, text, volumeCheck }, (...args) => this.#run(args));
   }
 
-  inspect(source: Pick<QuadletSource, 'unit' | 'text'>): Promise<RunningContainer | undefined> {
+  inspect(source: Pick<QuadletSource, 'unit' | 'text'>): Promise<InspectedContainer | undefined> {
     return inspectContainer(source, (...args) => this.#run(args));
   }
 
@@ -197,7 +197,7 @@ export class Podman implements ContainerRuntime, ImageInspector {
     const problem = foreignImageProblem(image, architecture);
     if (problem === null || this.#foreignIds.has(id)) return problem;
     const running = await this.inspect(source);
-    return running === undefined || running.imageId === id ? null : problem;
+    return running === undefined || running.container.imageId === id ? null : problem;
   }
 
   /** Checks an image after its pull. @param acceptedId - the image before, if that was usable */
