@@ -8,7 +8,7 @@ import { shortList } from '@muster/core/text/first-few';
 import { escapeControls } from '@muster/core/text/printable';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
-import { unkeptVolumesOf } from '../projects/unkept-volumes.ts';
+import { keepVolumeAdvice, unkeptVolumesOf } from '../projects/unkept-volumes.ts';
 import type { ProblemFinder } from './finder.ts';
 
 type Copy = Pick<UnitState, 'unit' | 'machine'>;
@@ -32,7 +32,7 @@ export const findUnkeptVolumes: ProblemFinder = ({ snapshot }) => {
       subject,
       title: `${subject} loses the data in ${shortList(paths)} when it stops`,
       why: 'Its image declares that path as a VOLUME, and the unit mounts nothing exactly there.',
-      remedy: `Copy the data out first (podman cp), then add Volume=NAME:${paths[0]}. If they may be lost, add Volume=${paths[0]} or Sticky=no. In a Compose file, use "volumes", or "Sticky: no" in x-muster.`,
+      remedy: `${keepVolumeAdvice(group[0].unit, paths[0] ?? '')}. If they may be lost, add Tmpfs=${paths[0]}.`,
       ...affected(group),
     };
   });

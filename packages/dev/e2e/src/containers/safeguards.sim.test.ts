@@ -106,6 +106,54 @@ describe("another project's name", () => {
   });
 });
 
+describe('a VOLUME without a mount', () => {
+  const checks = (name: string) => podmans.map((each) => each.volumeChecks.get(`${name}.service`));
+  beforeEach(() => begin('5.4.2', '5.4.2'));
+
+  test('is looked for in a deploy, but not in a failover', async () => {
+    await cluster.apply({ units: [unit('a'), unit('db')] });
+    expect(checks('db')).toEqual([undefined, 'all']);
+    await cluster.machine(2).kill();
+    cluster.store.expireLease('m2');
+    await cluster.clock.advance(120_000);
+    expect(await cluster.machine(1).up()).toContain('db.service');
+    expect(checks('db')[0]).toBeUndefined();
+    await cluster.apply({ units: [unit('a'), unit('db', 'User=1')] });
+    expect(checks('db')[0]).toBe('added');
+  });
+
+  test('refuses each deploy that would delete new data in it, unless a line consents', async () => {
+    const container = { image: 'web:1', imageId: 'a', unkeptVolumes: ['/db'] };
+    for (const podman of podmans) podman.running.set('db.service', container);
+    const needs = '[Unit]\nRequires=base.service';
+    const db = (lines = '', fleet = '') =>
+      unit('db', `${lines}\n${needs}`, `MachineOf=base.service\n${fleet}`);
+    await cluster.apply({ units: [unit('base'), db('User=2')] });
+    await cluster.apply({ units: [unit('base'), db()] });
+    expect(await refusals('shop', unit('base'), db('User=1'))).toEqual([]);
+
+    for (const podman of podmans) podman.written.add('/db');
+    await cluster.clock.advance(10_000);
+    const changed = [unit('base'), db('User=1')];
+    for (const request of [
+      { units: changed, force: true },
+      { units: changed, sync: { hash: 'a', before: null } },
+      { units: [unit('base'), db('Volume=db:/db')] },
+      { units: [unit('base', 'User=1'), db()] },
+      { units: [unit('base')], prune: true },
+      { undo: 1 },
+      { destroy: true },
+    ])
+      expect({ request, ...(await cluster.plan(request)) }).toMatchObject({
+        request,
+        refusals: [expect.stringMatching(/data in \/db.*podman cp.*give them up/)],
+      });
+    for (const each of [db('Tmpfs=/db:size=1m'), db('Volume=/db'), db('User=1', 'Sticky=no')])
+      expect(await refusals('shop', unit('base'), each)).toEqual([]);
+    expect(await refusals('shop', unit('base'), db(), unit('other'))).toEqual([]);
+  });
+});
+
 describe('status reports', () => {
   const running = (imageId: string, ...unkeptVolumes: string[]) => {
     return { image: 'web:1', imageId, unkeptVolumes };
@@ -119,16 +167,6 @@ describe('status reports', () => {
     for (const podman of podmans) podman.running.set('db.service', running('a', '/var/db'));
     await cluster.clock.advance(65_000);
     expect(await problems()).toMatchObject([{ code: 'volume-not-kept', title: has('/var/db') }]);
-    for (const request of [{ units: [unit('db', 'User=1', 'Sticky=yes')] }, { destroy: true }])
-      expect((await cluster.plan(request)).changes[0]?.warnings).toContainEqual(
-        has('its stop deletes the data in /var/db'),
-      );
-    const commit = {
-      units: [unit('db', 'User=1', 'Sticky=yes')],
-      sync: { hash: 'a', before: null },
-    };
-    await expect(cluster.begin(commit)).rejects.toThrow(/deletes the data.*--force/);
-    expect((await cluster.plan({ ...commit, force: true })).refusals).toEqual([]);
     await cluster.apply({ units: [unit('db', '', 'Sticky=no')] });
     expect(await problems()).toEqual([]);
   });

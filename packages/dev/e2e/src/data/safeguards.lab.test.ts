@@ -1,5 +1,5 @@
 // suite: nightly
-// lab: 70 s
+// lab: 85 s
 // needs: root:podman
 import type { Cluster } from '@muster/lab/cluster';
 import { podmanCluster, putFiles, registry } from '@muster/lab/fixtures/podman-cluster';
@@ -46,6 +46,44 @@ test('a Compose service starts only if each VOLUME of its image is listed or giv
   await ctl('restart wiki-db');
   expect(await lab.sh(1, 'podman exec systemd-wiki-db /bin/busybox cat /data/a')).toBe('kept');
   await ctl('destroy --yes --project wiki');
+});
+
+test('a deploy never deletes what a container has written to a VOLUME', async () => {
+  const deploy = (image: string, lines = ''): Promise<string> =>
+    apply('store', {
+      'store.container': `[Container]\nImage=${image}\nRunInit=true\n${lines}\n[X-Fleet]\nMinReadySec=0\n`,
+    });
+  const refusal = /Volume=store-bin:\/bin .* Tmpfs=\/bin /;
+  await lab.sh(
+    1,
+    `podman create -q --name plain ${registry}/web:1 && podman commit -q -c VOLUME=/bin plain localhost/store:2
+    podman tag ${registry}/web:1 localhost/store:1`,
+  );
+  await expect(deploy('localhost/store:2')).rejects.toThrow(refusal);
+  expect(await lab.sh(1, 'podman ps')).not.toContain('systemd-store');
+  await deploy('localhost/store:1');
+
+  // A tag that moves is the only way to such a container in a new cluster.
+  await lab.sh(1, 'podman tag localhost/store:2 localhost/store:1 && systemctl restart store');
+  const says = async (args: string, text: string): Promise<string> =>
+    String((await ctl(`${args} 2>&1 || true`)).includes(text));
+  await untilText(() => says('status', 'loses the data in /bin'), 'true');
+  await putFiles(lab, 1, { '/srv/store/store.container.d/a.conf': '[Container]\nUser=0\n' });
+  expect(await says('plan --project store store', 'would delete')).toBe('false');
+  await lab.sh(1, "podman exec systemd-store /bin/sh -c 'echo kept >/bin/a'");
+  await untilText(() => says('plan --project store store', 'would delete'), 'true');
+  await expect(ctl('destroy --yes --project store')).rejects.toThrow('Sticky=no');
+  await expect(deploy('localhost/store:1', 'Volume=store-bin:/bin')).rejects.toThrow('podman cp');
+
+  await lab.sh(
+    1,
+    `podman pause systemd-store && podman volume create store-bin
+    podman cp systemd-store:/bin/. - | podman volume import store-bin -`,
+  );
+  await ctl('stop store');
+  await deploy('localhost/store:1', 'Volume=store-bin:/bin');
+  expect(await lab.sh(1, 'podman exec systemd-store /bin/busybox cat /bin/a')).toBe('kept');
+  await ctl('destroy --yes --project store');
 });
 
 test('BackupStop=yes restarts the services that require the unit, but repeats no job', async () => {
