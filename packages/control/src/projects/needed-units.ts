@@ -95,7 +95,7 @@ export function neededMountRefusals(draft: RevisionDraft): string[] {
 }
 
 /** Says how to override a refusal. The sync of a followed project has no `--force`. */
-export function forceAdvice({ request, project }: RevisionDraft): string {
+function forceAdvice({ request, project }: RevisionDraft): string {
   return request.sync === undefined && project.synced === undefined
     ? 'If it is intended, say --force'
     : 'If it is intended, run "musterctl apply --prune --force" once on a checkout of this commit';
