@@ -61,6 +61,8 @@ export interface Application {
   readonly notes: readonly string[];
   /** The problems that the user has to solve before the first deploy. */
   readonly warnings: readonly string[];
+  /** The ways in which the units would lose data. A new project with any needs `--force`. */
+  readonly losses?: readonly string[];
 }
 
 /** Returns the commands that the units run beside the web server. */

@@ -12,6 +12,8 @@ export interface ApplicationProject {
   readonly template: TemplateRequest;
   /** What was chosen and why, and the warnings. */
   readonly notes: readonly string[];
+  /** See `Application.losses`. They are among the warnings too. */
+  readonly losses: readonly string[];
   /** The Debian packages for `setup --install`. */
   readonly packages: readonly string[];
 }
@@ -30,12 +32,13 @@ export async function planApplicationProject(
   const { choices, notes } = addProcfile(request);
   assertTakesParts(choices);
   const application = await readApplication(choices, terminal);
-  const { toExecLine } = application;
+  const { toExecLine, losses = [] } = application;
 
   const values = {
     root: '..',
     member: '',
     build: request.build,
+    backup: true,
     hasEnvFile: existsSync('.env'),
     migrate: choices.migrate && toExecLine(choices.migrate),
     databaseVariables: databaseVariables
@@ -47,10 +50,13 @@ export async function planApplicationProject(
   };
   const workers = choices.workers.map(toExecLine);
   const jobs = choices.jobs.map((job) => ({ ...job, command: toExecLine(job.command) }));
-  const warnings = new Set(application.warnings.map((warning) => `Warning: ${warning}`));
+  const warnings = new Set(
+    [...application.warnings, ...losses].map((warning) => `Warning: ${warning}`),
+  );
   return {
     template: { stack, project, host, databases, parts: application.parts, values, workers, jobs },
     notes: [...application.notes, ...notes, ...exampleNotes(project), ...warnings],
+    losses,
     packages: [...application.packages, ...databases.map((name) => databasePackages[name])],
   };
 }

@@ -15,6 +15,7 @@ import { findWebUnit, inferRecord, inferRequest, numberedStem } from './infer-re
 import { linesOf } from './merge-lines.ts';
 import { findPinnedPackages, nodeVersionOf, replacePin } from './node-pin.ts';
 import { isWantedVersion } from './node-version.ts';
+import { withoutOwnDataLines } from './own-data-lines.ts';
 import {
   formatRecord,
   readRecord,
@@ -122,10 +123,9 @@ async function followApplication(request: ApplicationRequest, force: boolean, te
   const record = recorded ?? inferRecord(request, planned.template);
   const current = readWatchedInputs(request, planned.template);
   const hasChanged = (name: string): boolean => current[name] !== record.inputs[name];
-  const template = followInTemplate(
+  const template = withoutOwnDataLines(
     record.template,
-    planned.template,
-    hasChanged(procfileOthersInput),
+    followInTemplate(record.template, planned.template, hasChanged(procfileOthersInput)),
   );
 
   const isSame = isDeepStrictEqual(
@@ -191,6 +191,8 @@ function addToTemplate(
   const changed = Object.keys({ ...before.values, ...after.values }).filter(
     (key) => before.values[key] !== after.values[key],
   );
+  // A new worker or job would lose what it writes without the web server's mounts.
+  if (after.values['sharesMounts']) changed.push('sharesMounts');
   const values = Object.fromEntries([...given, ...changed].map((key) => [key, after.values[key]]));
   // `withAdditions` has put the given workers and jobs last.
   const workers = after.workers.slice(after.workers.length - additions.workers.length);
@@ -219,7 +221,7 @@ function followInTemplate(
   const movesData = Boolean(old.values['sticky']) !== Boolean(planned.values['sticky']);
   const dataKeys =
     old.stack === 'container'
-      ? ['dataPath']
+      ? ['dataPath', 'volumes', 'readOnlyMount']
       : ['dataLinks', 'dataPaths', 'migrate', 'migrateAtStart'];
   const keys = [
     ...(movesData ? ['sticky', ...dataKeys] : []),

@@ -280,9 +280,8 @@ export const frameworks: readonly Framework[] = [
       {
         when: { file: 'config/database.yml', pattern: /^\s+(?:cache|queue|cable):/m },
         hasPostgres: true,
-        losesData: true,
         text: () =>
-          'DATABASE_URL replaces only the primary database of config/database.yml. Put cache, queue and cable on the server too, because each stop deletes SQLite files.',
+          'DATABASE_URL replaces only the primary database of config/database.yml. Put cache, queue and cable on the server too.',
       },
     ],
   },

@@ -4,6 +4,7 @@ import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { readIfPresent } from './application-files.ts';
 import type { ApplicationRequest } from './application-files.ts';
 import { findTopDockerfile } from './find-dockerfile.ts';
+import { mountValueNames } from './own-data-lines.ts';
 import type { ProjectRecord } from './project-record.ts';
 import { readWatchedInputs } from './project-record.ts';
 import type { TemplateRequest } from './stack-templates.ts';
@@ -85,6 +86,10 @@ export function inferRecord(request: ApplicationRequest, planned: TemplateReques
   }
   const values = {
     ...planned.values,
+    // A folder that 0.6.0 has stored lacks these lines, and --update adds them.
+    ...Object.fromEntries(
+      ['backup', 'sharesMounts', ...mountValueNames].map((key) => [key, false]),
+    ),
     omitDev: planned.values['omitDev'] && settings.includes('--omit-dev'),
     migrate: execLinesOf(project, 'migrate')[0],
     sticky:

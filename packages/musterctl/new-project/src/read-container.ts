@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
-import { checkNote, otherCommands, readIfPresent } from './application-files.ts';
+import { checkNote, readIfPresent } from './application-files.ts';
 import type { Application, Choices } from './application-files.ts';
 import { recordFileName } from './application-inputs.ts';
 import { dockerfileCommands, findTopDockerfile } from './find-dockerfile.ts';
@@ -8,7 +8,10 @@ import { findContainerFramework } from './find-framework.ts';
 import type { FilePattern, Framework } from './frameworks.ts';
 import { containerCommand, readDockerfile } from './read-dockerfile.ts';
 
-type Findings = Pick<Application, 'values' | 'notes' | 'warnings'>;
+type Findings = Pick<Application, 'values' | 'notes' | 'warnings' | 'losses'>;
+
+/** A `VOLUME` in these places holds nothing that has to outlast a stop. */
+const temporaryPath = /^\/(?:tmp|run|var\/(?:cache|log|run|tmp))(?:\/|$)/;
 
 export function readContainer(choices: Choices): Application {
   const dockerfile = choices.dockerfile ?? findTopDockerfile();
@@ -40,50 +43,79 @@ function readImage(dockerfile: string, choices: Choices): Findings {
     canTarget: clusterBuilds,
   });
   const framework = findContainerFramework();
-  const found = framework && readFramework(framework, workdir, choices);
+  const paths = [...new Set(volumes.map((volume) => posix.resolve('/', volume)))].filter((each) =>
+    /^\/[\w./@+-]+$/.test(each),
+  );
+  const kept = paths.filter((each) => !temporaryPath.test(each));
+  const found = framework && readFramework(framework, workdir, choices, kept.length > 0);
+  const mounts = {
+    sticky: kept.length > 0,
+    volumes: namedVolumeLines(kept, found?.values['dataPath'], choices),
+    temporaryVolumes: paths
+      .flatMap((each) => (kept.includes(each) ? [] : `Volume=${each}`))
+      .join('\n'),
+    sharesMounts: true,
+  };
 
-  const mounted = found?.values['sticky'] && found.values['dataPath'];
-  const lost = volumes.filter((volume) => volume.replace(/\/$/, '') !== mounted);
-  const lossWarning = `Each stop deletes the data in the VOLUME ${lost.join(' ')}. Keep them in a database, or use a single unit with Volume= and Sticky=yes.`;
   const path = dockerfile === findTopDockerfile() ? '..' : `../${dockerfile}:context=..`;
   const source = `${path}${target ? `:target=${target}` : ''}`;
   const targetNote = `The image is the stage ${target}, because the last one is for development.`;
   const values = { dockerfile, clusterBuilds, source, setsPort, port: String(port) };
   return {
-    values: { ...values, ...found?.values },
+    values: { ...values, ...mounts, ...found?.values },
     notes: [...(target ? [targetNote] : []), ...(found?.notes ?? [])],
-    warnings: [...warnings, ...(lost.length > 0 ? [lossWarning] : []), ...(found?.warnings ?? [])],
+    warnings,
+    losses: found?.losses ?? [],
   };
+}
+
+/**
+ * A volume is named after its path, so that no edit of the Dockerfile gives it another one's data.
+ * @param dataPath - the folder of the framework, which has the volume PROJECT-data
+ */
+function namedVolumeLines(
+  paths: readonly string[],
+  dataPath: unknown,
+  { project }: Choices,
+): string {
+  const prefix = dataPath === undefined ? project : `${project}-data`;
+  return paths
+    .filter((path) => path !== dataPath)
+    .map((path) => `Volume=${prefix}-${path.slice(1).replace(/[^\w.-]/g, '_')}:${path}`)
+    .join('\n');
 }
 
 function readFramework(
   framework: Framework,
   workdir: string | undefined,
   choices: Choices,
+  hasVolume: boolean,
 ): Findings {
   const { name, file, healthRoute, dataFolder = '.', postgresVariable, hints = [] } = framework;
   const check = healthRoute && matchIn(healthRoute)?.[1]?.replace(/^\/?/, '/');
   const dataPath = workdir && posix.join(workdir, dataFolder);
-  const sticky = dataPath !== undefined && !choices.hasPostgres;
+  const sticky = hasVolume || (dataPath !== undefined && !choices.hasPostgres);
 
   const notes = [`This is ${name}, because there is ${file}.`];
   if (check === undefined && choices.check === undefined) notes.push(checkNote);
-  const warnings: string[] = [];
+  const losses: string[] = [];
   for (const hint of hints) {
     if ((hint.hasPostgres ?? choices.hasPostgres) !== choices.hasPostgres) continue;
     if (hint.when !== undefined && matchIn(hint.when) === undefined) continue;
-    (hint.losesData ? warnings : notes).push(hint.text(choices));
+    (hint.losesData ? losses : notes).push(hint.text(choices));
   }
 
-  if (!sticky)
-    warnings.push(
-      `Each stop deletes what ${name} writes into ${dataPath ?? dataFolder}, such as uploads, unless a Volume= keeps it. Use an object store, or a single unit with Volume= and Sticky=yes.`,
+  if (dataPath === undefined)
+    losses.push(
+      `Each stop deletes what ${name} writes into ${dataFolder}, such as uploads. Give the Dockerfile a WORKDIR with an absolute path, so that this folder can be mounted.`,
     );
-  else if (otherCommands(choices).length > 0)
-    warnings.push(
-      `A migration, background worker or job cannot reach the web server's ${dataPath}, and loses what it writes there. With SQLite, leave it out, or use --with postgres.`,
+  else if (!sticky)
+    notes.push(
+      `${dataPath} is read-only, so keep uploads in an object store. With "VOLUME ${dataPath}" in the Dockerfile, "new" writes one web server that keeps them.`,
     );
-  return { values: { check, dataPath, sticky, postgresVariable }, notes, warnings };
+  const readOnlyMount = !sticky && dataPath && `Mount=type=volume,destination=${dataPath},ro=true`;
+  const values = { check, dataPath, sticky, readOnlyMount, postgresVariable };
+  return { values, notes, warnings: [], losses };
 }
 
 function matchIn({ file, pattern }: FilePattern): RegExpExecArray | undefined {

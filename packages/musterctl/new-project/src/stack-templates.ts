@@ -65,6 +65,8 @@ export function fillStackTemplate(request: TemplateRequest): StackTemplate {
     ...values,
     environment: web.match(/^(?:Environment\w*|LoadCredential|CacheDirectory)=.*/gm)?.join('\n'),
     container: web.match(/^(?:Image|PodmanArgs)=.*/gm)?.join('\n'),
+    mounts: values['sharesMounts'] && web.match(/^(?:Volume|Mount)=.*/gm)?.join('\n'),
+    sharesVolumes: values['sharesMounts'] && values['sticky'],
     files: [values['jobFiles'] ?? web.match(/^Files=.*/m)?.[0], values['runtime']]
       .filter(Boolean)
       .join('\n'),

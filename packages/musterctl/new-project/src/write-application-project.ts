@@ -25,7 +25,16 @@ export async function writeApplicationProject(
   context: CommandContext,
 ): Promise<string[]> {
   assertNoUnitsFolder();
-  const { template, notes, packages } = await planApplicationProject(request, context.terminal);
+  const { template, notes, losses, packages } = await planApplicationProject(
+    request,
+    context.terminal,
+  );
+  if (losses.length > 0 && !request.force) {
+    const heading = 'the application would lose data, so nothing was written';
+    throw new CommandFailedError(
+      [heading, ...losses, 'If no data are kept there, add --force.'].join('\n'),
+    );
+  }
   const filled = fillStackTemplate(template);
   const inputs = readWatchedInputs(request, template);
   const record = formatRecord({ request, template, inputs, scripts: scriptChecksums(template) });

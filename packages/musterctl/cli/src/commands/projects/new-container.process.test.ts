@@ -58,21 +58,27 @@ test('Rails gets one instance with a volume, which a later database leaves it', 
   expect(out).not.toMatch(/Warning|Docker on/);
   expect(read('units/muster.yaml')).toMatch(/^project: shop\n#.*\nimages: cluster\n$/);
   const web =
-    /^Image=build:\.\.$.*^Volume=shop-data:\/shop\/storage$.*^Check=\/alive$.*^Sticky=yes$/ms;
+    /^Image=build:\.\.$.*^Volume=shop-data:\/shop\/storage$.*^Check=\/alive$.*^Sticky=yes$.*^Backup=daily$/ms;
   expect(read('units/shop-web.container')).toMatch(web);
   await expectCleanLint();
 
-  expect((await run('new --worker work')).out).toContain("cannot reach the web server's /shop/");
+  await run('new --worker work');
+  expect(read('units/shop-worker.container')).toMatch(
+    /^Volume=shop-data:\/shop\/storage$.*^MachineOf=shop-web.service\nSticky=no$/ms,
+  );
+  await expectCleanLint();
   expect((await run('new --with postgres')).err).toContain('has a Volume=');
   expect(await run('new --with postgres --force')).toMatchObject({ status: 0 });
   expect(await run('new --update')).toMatchObject({ status: 0 });
   expect(read('units/shop-web.container')).toMatch(web);
 });
 
-test('Rails with PostgreSQL gets two instances, and warnings about its files', async () => {
-  const { out } = await runNew(rails, '--with postgres');
-  expect(out).toContain('Warning: Each stop deletes what Rails writes into /shop/storage');
-  expect(out).toContain('Warning: DATABASE_URL replaces only the primary');
+test('Rails with PostgreSQL gets two instances, which cannot write uploads', async () => {
+  const { out } = await runNew(rails, '--with postgres --worker work');
+  expect(out).toContain('DATABASE_URL replaces only the primary');
+  for (const unit of ['web@', 'worker'])
+    expect(read(`units/shop-${unit}.container`)).toContain('destination=/shop/storage,ro=true\n');
+  await expectCleanLint();
   expect(read('units/shop-web@.container')).not.toMatch(/^(?:Volume|Sticky)=/m);
 });
 
@@ -94,12 +100,56 @@ test('Laravel gets its Dockerfile, its stage and its database in each unit', asy
   }
 });
 
-test('data that no volume keeps get a warning', async () => {
-  const Dockerfile = 'FROM php:apache\nWORKDIR /app\nVOLUME ["/app/storage/app/", "/cache"]';
-  const { out } = await runNew({ artisan: '', Dockerfile });
-  expect(out).toContain('the data in the VOLUME /cache.');
-  expect(out).toMatch(/Warning: .*database\.sqlite/);
-  expect(out).toContain('pass --check PATH');
+test("Laravel's SQLite file needs --force, and each VOLUME gets a mount", async () => {
+  const Dockerfile = 'FROM php:apache\nWORKDIR /app\nVOLUME ["/app/storage/app/", "/data", "/tmp"]';
+  const err = expect.stringMatching(/database\.sqlite.*--force/s);
+  expect(await runNew({ artisan: '', Dockerfile })).toMatchObject({ status: 1, err });
+  expect(existsSync(at('units'))).toBe(false);
+  expect((await runNew({}, '--force')).out).toContain('pass --check PATH');
+  expect(read('units/shop-web.container').match(/^Volume=.*/gm)).toEqual([
+    'Volume=shop-data:/app/storage/app',
+    'Volume=shop-data-data:/data',
+    'Volume=/tmp',
+  ]);
+});
+
+test('a VOLUME makes one stateful web server, unless it is temporary', async () => {
+  await runNew({ Dockerfile: 'FROM a\nVOLUME /var/lib/a\n' }, 'container --migrate up');
+  expect(read('units/shop-web.container')).toMatch(
+    /=shop-var_lib_a:\/var\/lib\/a$.*^Backup=daily$/ms,
+  );
+  await expectCleanLint();
+  rmSync(at('units'), { recursive: true });
+  await runNew({ Dockerfile: 'FROM a\nVOLUME /tmp\n' }, 'container');
+  expect(read('units/shop-web@.container').match(/^(?:Volume|Sticky|Backup)=.*/gm)).toEqual([
+    'Volume=/tmp',
+  ]);
+});
+
+test.each<[string, Files, string[]]>([
+  ['nothing', {}, ['Volume=shop-data-cache:/cache', 'Backup=daily']],
+  [
+    'a drop-in',
+    { 'units/shop-web.container.d/a.conf': '[Container]\nTmpfs=/cache\n[X-Fleet]\nBackup=no\n' },
+    [],
+  ],
+  [
+    'a tied unit',
+    { 'units/a.service': '[X-Fleet]\nMachineOf=shop-web.service\nSticky=yes\nBackup=hourly\n' },
+    ['Volume=shop-data-cache:/cache'],
+  ],
+])('--update adds the lines that a project of 0.7.0 with %s lacks', async (_, files, added) => {
+  await runNew({ ...rails, Dockerfile: `${rails.Dockerfile}VOLUME /cache\n` });
+  const web = 'units/shop-web.container';
+  const lines = /^(?:# The backups|Backup=|Volume=.*cache).*\n/gm;
+  writeFiles(cli().dir, {
+    ...files,
+    [web]: read(web).replace(lines, ''),
+    [record]: read(record).replace(/^ *"(?:backup|volumes|sharesMounts)":.*\n/gm, ''),
+  });
+  expect(await run('new --update')).toMatchObject({ status: 0 });
+  expect(read(web).match(/^(?:Backup=.*|Volume=.*cache)$/gm) ?? []).toEqual(added);
+  expect((await run('new --update')).out).toBe('The units are up to date.\n');
 });
 
 test('if several Dockerfiles fit, they are named, and --dockerfile chooses one', async () => {
