@@ -1,5 +1,5 @@
 // suite: nightly
-// lab: 85 s
+// lab: 105 s
 // needs: root:podman
 import type { Cluster } from '@muster/lab/cluster';
 import { podmanCluster, putFiles, registry } from '@muster/lab/fixtures/podman-cluster';
@@ -84,6 +84,35 @@ test('a deploy never deletes what a container has written to a VOLUME', async ()
   await deploy('localhost/store:1', 'Volume=store-bin:/bin');
   expect(await lab.sh(1, 'podman exec systemd-store /bin/busybox cat /bin/a')).toBe('kept');
   await ctl('destroy --yes --project store');
+});
+
+test('the units of "new" share the VOLUME of a Dockerfile, and cannot write to a folder without one', async () => {
+  const base = `FROM ${registry}/web:1\nWORKDIR /app\nCOPY storage storage\nCOPY storage/seed index.html\nEXPOSE 80\n`;
+  const deploy = async (project: string, more: string, options: string): Promise<void> => {
+    await putFiles(lab, 1, {
+      [`/srv/${project}/Dockerfile`]: base + more,
+      [`/srv/${project}/bin/rails`]: '',
+      [`/srv/${project}/storage/seed`]: 'seed',
+    });
+    await lab.sh(
+      1,
+      `set -e; cd /srv/${project}; musterctl new container ${options}
+      sed -i 's/^images: cluster/images: local/' units/muster.yaml
+      rm -f units/*-db*; sed -i '/-db/d' units/*.container
+      musterctl apply --yes units 2>&1`,
+    );
+  };
+  const inside = (name: string, command: string): Promise<string> =>
+    lab.sh(1, `podman exec systemd-${name} /bin/busybox ${command} 2>&1`);
+
+  await deploy('notes', 'VOLUME /data\n', "--migrate '/bin/busybox touch /data/migrated'");
+  expect(await inside('notes-web', 'ls /data')).toBe('migrated');
+  await ctl('destroy --yes --project notes');
+
+  await deploy('blog', '', '--with postgres');
+  expect(await inside('blog-web_1', 'cat /app/storage/seed')).toBe('seed');
+  await expect(inside('blog-web_1', 'touch /app/storage/a')).rejects.toThrow('Read-only');
+  await ctl('destroy --yes --project blog');
 });
 
 test('BackupStop=yes restarts the services that require the unit, but repeats no job', async () => {
