@@ -122,6 +122,20 @@ describe('a VOLUME without a mount', () => {
     expect(checks('db')[0]).toBe('added');
   });
 
+  test('stops only the sync of a stateful unit until the cluster is upgraded', async () => {
+    const stored = JSON.parse(cluster.store.value('/muster/cluster') ?? '');
+    cluster.store.put('/muster/cluster', JSON.stringify({ ...stored, format: 1 }));
+    for (const podman of podmans)
+      podman.running.set('db.service', { image: 'web:1', imageId: 'a', unkeptVolumes: ['/db'] });
+    await cluster.apply({ units: [unit('db', '', 'Sticky=yes')] });
+    expect(checks('db')).toEqual([undefined, undefined]);
+    const units = [unit('db', 'User=1', 'Sticky=yes')];
+    expect(await refusals('shop', ...units)).toEqual([]);
+    await expect(cluster.begin({ units, sync: { hash: 'a', before: null } })).rejects.toThrow(
+      '/db',
+    );
+  });
+
   test('refuses each deploy that would delete new data in it, unless a line consents', async () => {
     const container = { image: 'web:1', imageId: 'a', unkeptVolumes: ['/db'] };
     for (const podman of podmans) podman.running.set('db.service', container);
