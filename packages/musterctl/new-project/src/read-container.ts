@@ -113,7 +113,7 @@ function readFramework(
     notes.push(
       `${dataPath} is read-only, so keep uploads in an object store. With "VOLUME ${dataPath}" in the Dockerfile, "new" writes one web server that keeps them.`,
     );
-  const readOnlyMount = !sticky && dataPath && `Mount=type=volume,destination=${dataPath},ro=true`;
+  const readOnlyMount = !sticky && dataPath && `Tmpfs=${dataPath}:ro`;
   const values = { check, dataPath, sticky, readOnlyMount, postgresVariable };
   return { values, notes, warnings: [], losses };
 }

@@ -65,7 +65,7 @@ export function fillStackTemplate(request: TemplateRequest): StackTemplate {
     ...values,
     environment: web.match(/^(?:Environment\w*|LoadCredential|CacheDirectory)=.*/gm)?.join('\n'),
     container: web.match(/^(?:Image|PodmanArgs)=.*/gm)?.join('\n'),
-    mounts: values['sharesMounts'] && web.match(/^(?:Volume|Mount)=.*/gm)?.join('\n'),
+    mounts: values['sharesMounts'] && web.match(/^(?:Volume|Tmpfs)=.*/gm)?.join('\n'),
     sharesVolumes: values['sharesMounts'] && values['sticky'],
     files: [values['jobFiles'] ?? web.match(/^Files=.*/m)?.[0], values['runtime']]
       .filter(Boolean)

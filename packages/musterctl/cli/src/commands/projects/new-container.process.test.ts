@@ -77,7 +77,7 @@ test('Rails with PostgreSQL gets two instances, which cannot write uploads', asy
   const { out } = await runNew(rails, '--with postgres --worker work');
   expect(out).toContain('DATABASE_URL replaces only the primary');
   for (const unit of ['web@', 'worker'])
-    expect(read(`units/shop-${unit}.container`)).toContain('destination=/shop/storage,ro=true\n');
+    expect(read(`units/shop-${unit}.container`)).toContain('\nTmpfs=/shop/storage:ro\n');
   await expectCleanLint();
   expect(read('units/shop-web@.container')).not.toMatch(/^(?:Volume|Sticky)=/m);
 });
