@@ -1,9 +1,12 @@
+import { unitsWithBackup } from '@muster/core/data/backup-job';
+import { backupUnitsOf } from '@muster/core/data/backup-names';
 import { currentFactsOf, currentFileOf, unitsTiedTo } from '@muster/core/data/directories';
 import type { UnitsWithFiles } from '@muster/core/data/directories';
 import { isBackupTurnedOff } from '@muster/core/options/backup';
 import { isManagedDataMount, localDataMounts } from '@muster/core/options/sticky';
 import { groupBy } from '@muster/core/runtime/group-by';
 import { shortList } from '@muster/core/text/first-few';
+import { optionValues } from '@muster/core/unit-file/parser';
 import { parseUnitName, templateOf, templateOrName } from '@muster/core/unit-file/unit-name';
 import { dataLocationOf, isUsedByOther, leftDataHarms } from '../units/data-harms.ts';
 import type { Harm } from '../units/harms.ts';
@@ -119,4 +122,20 @@ export function endedBackupHarms(draft: RevisionDraft): Harm[] {
     const message = 'its backups would end, and a restore needs Backup= too: keep that line';
     return isDecided ? [] : { unit, message, consent: 'Backup=no' };
   });
+}
+
+/** Finds the data that a unit's backup would silently leave out. */
+export function omittedDataHarms(draft: RevisionDraft): Harm[] {
+  const { snapshot } = draft;
+  const after = contentOf(draft);
+  const omittedBy = (all: UnitsWithFiles, unit: string): string[] =>
+    optionValues(currentFileOf(all, backupUnitsOf(unit).job), 'X-Backup', 'Omits');
+  return unitsWithBackup(after).flatMap((unit) =>
+    omittedBy(after, unit).map((path) => ({
+      unit,
+      message: `${path} would not be backed up, because it is no plain StateDirectory= or named volume: keep the data in one`,
+      consent: `BackupExclude=${path}`,
+      isDeployed: omittedBy(snapshot, unit).includes(path),
+    })),
+  );
 }

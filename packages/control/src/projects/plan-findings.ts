@@ -5,6 +5,7 @@ import type { Harm } from '../units/harms.ts';
 import {
   changedDirectoryHarms,
   endedBackupHarms,
+  omittedDataHarms,
   renamedDirectoryHarms,
   undecidedPathHarms,
 } from './data-harms.ts';
@@ -30,6 +31,7 @@ const checks: readonly PlanCheck[] = [
   { isHarmful: true, find: renamedDirectoryHarms },
   { isHarmful: true, find: undecidedPathHarms },
   { isHarmful: true, find: endedBackupHarms },
+  { isHarmful: true, find: omittedDataHarms },
   {
     isHarmful: true,
     find: ({ snapshot, next, wanted }) =>

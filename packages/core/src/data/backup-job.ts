@@ -86,9 +86,7 @@ export function generateBackupUnits(
     currentFactsOf(all, name).isOneshot &&
     lastOption(currentFileOf(all, name), 'Service', 'ExecStop') === null;
   const services = writers.filter((name) => !isJob(name)).join(' ');
-  const excludes = dataDirectoriesOf(all, unit)
-    .filter(isPlainDataPath)
-    .flatMap((directory) => policy.excludes.map((path) => `${directory}/${path}`));
+  const { excludes, omitted } = pathsLeftOut(all, unit, { group, paths, named: policy.excludes });
   const secret = `/run/credstore/${backupSecretOf({ project, isConfined })}`;
   const mark = isConfined ? `[X-Backup]\nProject=${project}\n` : '';
   // Stored jobs say `live` for both methods, and the script tells them apart.
@@ -105,13 +103,32 @@ export function generateBackupUnits(
     `ExecStart=/bin/bash ${dataScriptDirectory}/backup ${clusterId} ${unit} ${method} ${paths.join(' ')}`,
     `[X-Fleet]\nMachineOf=${unit}\n[X-Backup]`,
     ...paths.map((path) => `Path=${path}`),
-    ...dataOutside(all, group, paths).map((path) => `Omits=${path}`),
+    ...omitted.map((path) => `Omits=${path}`),
   ];
   const schedule = `[Timer]\nOnCalendar=${policy.calendar}\nPersistent=yes\n[X-Fleet]\nMachineOf=${job}\n`;
   return [
     { name: job, file: `${service.join('\n')}\n${mark}`, desiredState: 'loaded' },
     { name: timer, file: schedule + mark, desiredState: 'launched' },
   ];
+}
+
+/** Returns the paths that restic has to skip, and the data outside that `BackupExclude=` does not name. */
+function pathsLeftOut(
+  all: UnitsWithFiles,
+  unit: string,
+  { group, paths, named }: Record<'group' | 'paths' | 'named', readonly string[]>,
+) {
+  const outside = dataOutside(all, group, paths);
+  const inside = named.filter((path) => !outside.includes(path));
+  const stray = inside.find((path) => path.startsWith('/'));
+  if (stray !== undefined)
+    throw new InvalidInputError(
+      `BackupExclude=${stray} of ${unit} is no path of the host that the unit writes to: remove it, or write it relative to the state directory or volume`,
+    );
+  const excludes = dataDirectoriesOf(all, unit)
+    .filter(isPlainDataPath)
+    .flatMap((directory) => inside.map((path) => `${directory}/${path}`));
+  return { excludes, omitted: outside.filter((path) => !named.includes(path)) };
 }
 
 /** One backup has the data of all units that must share a machine, because they are restored together. */

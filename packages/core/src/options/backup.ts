@@ -7,6 +7,7 @@ import {
 } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { fleetSection, lastFleetLine, splitWords } from './option-values.ts';
+import { stateDirectoriesOf } from './sticky.ts';
 
 export const backupOptionNames = [
   'Backup',
@@ -63,28 +64,31 @@ function isPlainRelativePath(path: string): boolean {
 const calendarPattern =
   /^(?=[\w *:,./~+-]+$)(?:(?:minute|hour|dai|week|month|quarter|year|(?:semi-?)?annual)ly(?: [a-z]\S*)?$|(?:mon|tue|wed|thu|fri|sat|sun)(?:[a-z]*day)?\b|[\d*][\d*,./]*[:~-])/i;
 
-/** Checks the options of backups. For a backup's job, it warns of the data that are left out. */
+/** Checks the options of backups. */
 export function checkBackupOptions(
   file: UnitFile,
   name: string,
   isSticky: boolean,
 ): UnitFileFindings {
   const policy = readBackupPolicy(file);
-  const warnings = optionValues(file, 'X-Backup', 'Omits').map(
-    (path) => `${path} is not backed up, because it is no plain StateDirectory= or named volume`,
-  );
   if (policy === null) {
     const stray = backupOptionNames.find((option) => lastFleetLine(file, option) !== null);
-    if (stray && stray !== 'Backup') warnings.push(`${stray}= has no effect without Backup=`);
-    return { problems: [], warnings };
+    const hasNoEffect = stray !== undefined && stray !== 'Backup';
+    return {
+      problems: [],
+      warnings: hasNoEffect ? [`${stray}= has no effect without Backup=`] : [],
+    };
   }
   const { calendar, method, backupCommand, restoreCommand, excludes } = policy;
   const stop = lastFleetLine(file, 'BackupStop');
+  const isOutside = (path: string): boolean =>
+    path.startsWith('/') &&
+    !stateDirectoriesOf(file, name).some((directory) => `${path}/`.startsWith(`${directory}/`));
   const problems = [
     !calendarPattern.test(calendar) &&
       `Backup=${calendar} is no calendar event: write daily, hourly or a time such as 03:00`,
     !(isSticky && /^\w[\w.@-]*\.service$/.test(name)) &&
-      `Backup=${calendar} needs a service with Sticky=yes, whose name has only letters, digits and "_.@-"`,
+      `Backup=${calendar} needs a stateful service, whose name has only letters, digits and "_.@-"`,
     parseSystemdBoolean(stop ?? 'no') === null && `BackupStop=${stop} is neither yes nor no`,
     method === 'dump' &&
       isSystemdTrue(stop) &&
@@ -94,8 +98,9 @@ export function checkBackupOptions(
     ...excludes.map(
       (path) =>
         !isPlainRelativePath(path) &&
+        !isOutside(path) &&
         `BackupExclude=${path} is no path inside the state directory: write one such as data/cache, with only letters, digits and "_.@+-"`,
     ),
   ].filter((problem) => problem !== false);
-  return { problems, warnings };
+  return { problems, warnings: [] };
 }

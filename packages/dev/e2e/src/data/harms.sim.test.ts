@@ -145,3 +145,12 @@ test('backups end only with Backup=no, also in a rename', async () => {
   expect(await refusalsOf(unit('store', 'StateDirectory=db'))).toEqual(ends);
   expect(await refusalsOf(db('db', 'Backup=no'))).toEqual([]);
 });
+
+test('data that a backup leaves out have to be named, unless they are deployed already', async () => {
+  const files = (fleet = '', more = '') =>
+    unit('db', `StateDirectory=db\nBindPaths=/srv/files\n${more}`, `Backup=daily\n${fleet}`);
+  expect(await refusalsOf(files())).toEqual([expect.stringContaining('BackupExclude=/srv/files')]);
+  expect(await refusalsOf(files('BackupExclude=/srv/files'))).toEqual([]);
+  await cluster.apply({ units: [files()], force: true });
+  expect(await refusalsOf(files('', 'Nice=1'))).toEqual([]);
+});
