@@ -20,8 +20,10 @@ const oldHost = { member, installsMuster: true, version: '0.7.0' };
 function serverWith(names: readonly string[]): Host {
   const fileOf = (name = '') => parseUnitFile(files[name] ?? '');
   const list = names.map((name) => ({ name, hash: hashUnitFile(fileOf(name)) }));
-  const read: Host['read'] = async (_, { args: [verb, name] = [] } = {}) =>
-    JSON.stringify(verb === 'cat' ? { name, ...fileOf(name) } : list);
+  const read: Host['read'] = async (_, options) => {
+    const [verb, name] = options?.args ?? [];
+    return JSON.stringify(verb === 'cat' ? { name, ...fileOf(name) } : list);
+  };
   return { read } as Host;
 }
 
