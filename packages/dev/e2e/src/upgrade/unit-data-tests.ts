@@ -2,7 +2,11 @@ import { Cluster, sleeper } from '@muster/lab/cluster';
 import { putFiles } from '@muster/lab/fixtures/podman-cluster';
 import { Lab, longLease, testLabName, untilText } from '@muster/lab/lab';
 import { buildOf, currentBuild, previousCommit, runningBuild } from '@muster/lab/releases';
-import { UndeclaredData } from './testing/undeclared-data.ts';
+import {
+  deployUndeclaredData,
+  expectNextDeploysToPass,
+  expectPinsWithoutRestart,
+} from './testing/undeclared-data.ts';
 
 const service = `[Service]
 ExecStart=sleep infinity
@@ -67,8 +71,7 @@ export function testUnitDataUpgradeFrom(
 ): void {
   const lab = new Lab(testLabName(`upd${commit.slice(0, 2)}`));
   const sh = (command: string): Promise<string> => lab.sh(1, command);
-  const undeclared = commit === previousCommit ? new UndeclaredData(lab) : null;
-  let listedBeforeUpgrade: string[] | undefined;
+  let undeclared: Awaited<ReturnType<typeof deployUndeclaredData>> | undefined;
 
   afterAll(() => lab.down());
 
@@ -85,8 +88,7 @@ export function testUnitDataUpgradeFrom(
     await sh('musterctl credential set shop-backup.env </srv/backup.env');
     await sh('musterctl apply --yes /srv/shop');
     await sh('echo before >/var/lib/db/note && musterctl data backup shop-db');
-    await undeclared?.deploy();
-    listedBeforeUpgrade = await undeclared?.listAsSetupDoes();
+    if (commit === previousCommit) undeclared = await deployUndeclaredData(lab);
     if (hasUndo) await beginRestores(lab);
     const invocations = (): Promise<string> =>
       sh('systemctl show -P InvocationID shop-db shop-worker muster-lease');
@@ -116,13 +118,13 @@ export function testUnitDataUpgradeFrom(
     expect(await invocations()).toBe(before);
   });
 
-  if (undeclared !== null)
+  if (commit === previousCommit)
     test('units with data and no Sticky= are listed, pinned without a restart, and deployed again', async () => {
-      expect(listedBeforeUpgrade).toEqual([
+      expect(undeclared?.warnings).toEqual([
         expect.stringContaining(': notes-db.service, notes-files.service, notes-index.service. '),
       ]);
-      await undeclared.expectPinsWithoutRestart();
-      await undeclared.expectNextDeploysToPass();
+      await expectPinsWithoutRestart(lab, undeclared?.invocations);
+      await expectNextDeploysToPass(lab);
     });
 
   if (hasUndo)

@@ -15,71 +15,61 @@ const files = {
 };
 const units = Object.keys(files);
 
-/** A project on the first machine whose units keep data, and do not say `Sticky=`. */
-export class UndeclaredData {
-  readonly #lab: Lab;
-  #invocations = '';
+/**
+ * Deploys a project on the first machine whose units keep data, and do not say `Sticky=`.
+ * @returns the invocations of its units, and what `setup` would say with the installed musterctl
+ */
+export async function deployUndeclaredData(lab: Lab) {
+  await writeProject(lab, '');
+  await lab.sh(1, 'mkdir -p /srv/uploads && musterctl apply --yes /srv/notes');
+  const invocations = await show(lab, 'InvocationID');
+  expect(invocations.match(/\w+/g)).toHaveLength(units.length);
+  expect(await pinnedMachines(lab)).toBe('');
 
-  constructor(lab: Lab) {
-    this.#lab = lab;
-  }
+  const ask = async (args: string) => JSON.parse(await lab.sh(1, `musterctl ${args} -o json`));
+  const warnings = await newlyStatefulWarnings({
+    units: () => ask('list-unit-files'),
+    file: (name) => ask(`cat ${name}`),
+  });
+  return { invocations, warnings };
+}
 
-  async deploy(): Promise<void> {
-    await this.#write('');
-    await this.#sh('mkdir -p /srv/uploads && musterctl apply --yes /srv/notes');
-    this.#invocations = await this.#readInvocations();
-    expect(this.#invocations.match(/\w+/g)).toHaveLength(units.length);
-    expect(await this.#readPins()).toBe('');
-  }
+export async function expectPinsWithoutRestart(lab: Lab, invocations?: string): Promise<void> {
+  await untilUpgradeIsFinished(etcdOn(lab, 1));
+  const machine = await lab.sh(1, 'cat /etc/machine-id');
+  await untilText(() => pinnedMachines(lab), units.map(() => machine).join());
+  // When this unit runs, the agent has seen the assignments that the end of the upgrade changes.
+  await putFiles(lab, 1, { '/srv/probe.service': service('') });
+  await lab.sh(1, 'musterctl start /srv/probe.service && musterctl destroy --yes probe.service');
+  expect(await show(lab, 'InvocationID')).toBe(invocations);
+}
 
-  /** Asks the installed musterctl, as `setup` does. */
-  listAsSetupDoes(): Promise<string[]> {
-    const ask = async (args: string) => JSON.parse(await this.#sh(`musterctl ${args} -o json`));
-    return newlyStatefulWarnings({
-      units: () => ask('list-unit-files'),
-      file: (name) => ask(`cat ${name}`),
-    });
-  }
+export async function expectNextDeploysToPass(lab: Lab): Promise<void> {
+  await lab.sh(1, 'musterctl plan --exit-code /srv/notes');
+  await writeProject(lab, '[Service]\nEnvironment=VERSION=2\n');
+  await lab.sh(1, 'musterctl apply --yes /srv/notes');
+  expect((await show(lab, 'Environment')).match(/VERSION=2/g)).toHaveLength(units.length);
+}
 
-  async expectPinsWithoutRestart(): Promise<void> {
-    await untilUpgradeIsFinished(etcdOn(this.#lab, 1));
-    const machine = await this.#sh('cat /etc/machine-id');
-    await untilText(() => this.#readPins(), units.map(() => machine).join());
-    // When this unit runs, the agent has seen the assignments that the end of the upgrade changes.
-    await putFiles(this.#lab, 1, { '/srv/probe.service': service('') });
-    await this.#sh('musterctl start /srv/probe.service && musterctl destroy --yes probe.service');
-    expect(await this.#readInvocations()).toBe(this.#invocations);
-  }
+function writeProject(lab: Lab, addition: string): Promise<void> {
+  const texts = Object.entries(files).map(([name, text]) => [
+    `/srv/notes/${name}`,
+    text + addition,
+  ]);
+  const manifest = { '/srv/notes/muster.yaml': 'project: notes\n' };
+  return putFiles(lab, 1, { ...manifest, ...Object.fromEntries(texts) });
+}
 
-  async expectNextDeploysToPass(): Promise<void> {
-    await this.#sh('musterctl plan --exit-code /srv/notes');
-    await this.#write('[Service]\nEnvironment=VERSION=2\n');
-    await this.#sh('musterctl apply --yes /srv/notes');
-    const shown = await this.#sh(`systemctl show -P Environment ${units.join(' ')}`);
-    expect(shown.match(/VERSION=2/g)).toHaveLength(units.length);
-  }
+function show(lab: Lab, property: string): Promise<string> {
+  return lab.sh(1, `systemctl show -P ${property} ${units.join(' ')}`);
+}
 
-  #write(addition: string): Promise<void> {
-    const texts = Object.entries(files).map(([name, text]) => [
-      `/srv/notes/${name}`,
-      text + addition,
-    ]);
-    const manifest = { '/srv/notes/muster.yaml': 'project: notes\n' };
-    return putFiles(this.#lab, 1, { ...manifest, ...Object.fromEntries(texts) });
-  }
-
-  #readInvocations(): Promise<string> {
-    return this.#sh(`systemctl show -P InvocationID ${units.join(' ')}`);
-  }
-
-  /** Returns the machine of each pin. */
-  async #readPins(): Promise<string> {
-    const etcd = etcdOn(this.#lab, 1);
-    const records = await etcd('get', '--print-value-only', '--prefix', '/muster/home/notes-');
-    return (records.match(/.+/g) ?? []).map((record) => JSON.parse(record).machine).join();
-  }
-
-  #sh(command: string): Promise<string> {
-    return this.#lab.sh(1, command);
-  }
+async function pinnedMachines(lab: Lab): Promise<string> {
+  const records = await etcdOn(lab, 1)(
+    'get',
+    '--print-value-only',
+    '--prefix',
+    '/muster/home/notes-',
+  );
+  return (records.match(/.+/g) ?? []).map((record) => JSON.parse(record).machine).join();
 }
