@@ -1,4 +1,3 @@
-import type { ClusterView } from '@muster/core/interfaces/cluster-view';
 import type { Outcome } from '../run.ts';
 import type { ViewDefect } from './rig.ts';
 import { StatefulSimulation } from './simulation.ts';
@@ -18,15 +17,17 @@ async function runFirst(seeds: number, defect?: ViewDefect): Promise<Outcome[]> 
 /** The scheduler infers pins from data only in an upgraded cluster, and never sees one here. */
 const pinsOnlyOnRequest: ViewDefect = (view) =>
   new Proxy(view, {
-    get(target, name: keyof ClusterView): unknown {
+    get(target, name): unknown {
       if (name === 'snapshot') return () => ({ ...target.snapshot(), format: 1 });
-      return target[name].bind(target);
+      const member: unknown = Reflect.get(target, name, target);
+      return typeof member === 'function' ? member.bind(target) : member;
     },
   });
 
 test.each([1, 2, 3])('no unit starts without its data: seed %i', async (seed) => {
-  const { violation, trace } = await run(seed);
+  const { violation, trace, counts } = await run(seed);
   expect({ violation, trace }).toEqual({ violation: null, trace: [] });
+  expect(counts['starts with the data']).toBeGreaterThan(0);
 });
 
 test('no unit starts without its data in 200 seeds [nightly]', async () => {
