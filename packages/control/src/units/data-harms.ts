@@ -22,7 +22,7 @@ export function dataLocationOf(snapshot: ClusterSnapshot, unit: string): StickyP
 }
 
 /** Whether one of these directories or volumes has the path. */
-export function isPathAmong(paths: readonly string[], path: string): boolean {
+function isPathAmong(paths: readonly string[], path: string): boolean {
   return paths.some((each) => directoryContains(publicStatePath(each), path));
 }
 

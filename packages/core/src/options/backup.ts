@@ -7,7 +7,6 @@ import {
 } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { fleetSection, lastFleetLine, splitWords } from './option-values.ts';
-import { stateDirectoriesOf } from './sticky.ts';
 
 export const backupOptionNames = [
   'Backup',
@@ -81,9 +80,6 @@ export function checkBackupOptions(
   }
   const { calendar, method, backupCommand, restoreCommand, excludes } = policy;
   const stop = lastFleetLine(file, 'BackupStop');
-  const isOutside = (path: string): boolean =>
-    path.startsWith('/') &&
-    !stateDirectoriesOf(file, name).some((directory) => `${path}/`.startsWith(`${directory}/`));
   const problems = [
     !calendarPattern.test(calendar) &&
       `Backup=${calendar} is no calendar event: write daily, hourly or a time such as 03:00`,
@@ -98,7 +94,7 @@ export function checkBackupOptions(
     ...excludes.map(
       (path) =>
         !isPlainRelativePath(path) &&
-        !isOutside(path) &&
+        !path.startsWith('/') &&
         `BackupExclude=${path} is no path inside the state directory: write one such as data/cache, with only letters, digits and "_.@+-"`,
     ),
   ].filter((problem) => problem !== false);

@@ -23,7 +23,6 @@ test.each([
   ['Backup=daily\nBackupStop=maybe', 'neither yes nor no'],
   ['Backup=daily\nBackupCommand=dump', 'give both'],
   ['Backup=daily\nBackupStop=yes\nBackupCommand=a\nRestoreCommand=b', 'choose one'],
-  ['Backup=daily\nBackupExclude=/var/lib/db-/cache', 'no path inside'],
   ['Backup=daily\nBackupExclude=.cache/ a/../..', 'no path inside'],
   ['Backup=daily\nBackupExclude=*.log', 'no path inside'],
   ['DiskMax=20', 'from 32M'],

@@ -14,7 +14,7 @@ export async function stickyUnitsWarning(
     .filter(({ unit, machine }) => machine === facts.id && currentFactsOf(snapshot, unit).isSticky)
     .map(({ unit }) => unit);
   if (pinned.length === 0) return null;
-  return `warning: the data of ${shortList(pinned.sort())} stay here (Sticky=yes). To take them along first: musterctl move UNIT MACHINE`;
+  return `warning: the data of ${shortList(pinned.sort())} stay here. To take them along first: musterctl move UNIT MACHINE`;
 }
 
 /** Prints what a drain would do with each unit of this machine. */

@@ -30,9 +30,8 @@ export function isSettled(model: Model, unit: Unit): boolean {
   const failures = storedFailuresOf(model, name);
   if (!isSamePlacement(snapshot.placements.get(name), { machines, failures })) return false;
   if (!isWanted(unit)) return machines.length === 0;
-  const pin = snapshot.pins.get(name);
-  if (spec.requirements.isSticky !== (pin !== undefined)) return false;
-  if (spec.isPinnedForFollowers !== pin?.isForFollowers) return false;
+  if (spec.requirements.isSticky !== snapshot.pins.has(name)) return false;
+  if (spec.isPinnedForFollowers !== snapshot.pins.get(name)?.isForFollowers) return false;
   const isEnough = spec.requirements.isGlobal
     ? machines.length > 0 && !isWantedElsewhere(model, spec)
     : machines.length === 1;

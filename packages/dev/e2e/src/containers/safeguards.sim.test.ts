@@ -122,7 +122,7 @@ describe('a VOLUME without a mount', () => {
     expect(checks('db')[0]).toBe('added');
   });
 
-  test('stops only the sync of a stateful unit until the cluster is upgraded', async () => {
+  test('counts as written in a stateful unit until the cluster is upgraded', async () => {
     const stored = JSON.parse(cluster.store.value('/muster/cluster') ?? '');
     cluster.store.put('/muster/cluster', JSON.stringify({ ...stored, format: 1 }));
     for (const podman of podmans)
@@ -130,10 +130,7 @@ describe('a VOLUME without a mount', () => {
     await cluster.apply({ units: [unit('db', '', 'Sticky=yes')] });
     expect(checks('db')).toEqual([undefined, undefined]);
     const units = [unit('db', 'User=1', 'Sticky=yes')];
-    expect(await refusals('shop', ...units)).toEqual([]);
-    await expect(cluster.begin({ units, sync: { hash: 'a', before: null } })).rejects.toThrow(
-      '/db',
-    );
+    expect(await refusals('shop', ...units)).toEqual([expect.stringContaining('/db')]);
   });
 
   test('refuses each deploy that would delete new data in it, unless a line consents', async () => {
@@ -149,6 +146,7 @@ describe('a VOLUME without a mount', () => {
     for (const podman of podmans) podman.written.add('/db');
     await cluster.clock.advance(10_000);
     const changed = [unit('base'), db('User=1')];
+    await expect(cluster.byHand({ ...db('User=1'), replace: true })).rejects.toThrow('Tmpfs=/db');
     for (const request of [
       { units: changed, force: true },
       { units: changed, sync: { hash: 'a', before: null } },

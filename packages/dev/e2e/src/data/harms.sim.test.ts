@@ -151,6 +151,7 @@ test('data that a backup leaves out have to be named, unless they are deployed a
     unit('db', `StateDirectory=db\nBindPaths=/srv/files\n${more}`, `Backup=daily\n${fleet}`);
   expect(await refusalsOf(files())).toEqual([expect.stringContaining('BackupExclude=/srv/files')]);
   expect(await refusalsOf(files('BackupExclude=/srv/files'))).toEqual([]);
+  await expect(refusalsOf(files('BackupExclude=/var/lib/db/a'))).rejects.toThrow('relative to');
   await cluster.apply({ units: [files()], force: true });
   expect(await refusalsOf(files('', 'Nice=1'))).toEqual([]);
 });

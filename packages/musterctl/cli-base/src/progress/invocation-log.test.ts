@@ -59,5 +59,5 @@ test.each([
   ['sqlite3.OperationalError: unable to open database file', true],
   ['error: cannot execute INSERT in a read-only transaction', false],
 ])('%s gets the hint about the read-only folder: %s', (line, isHinted) => {
-  expect(indentLogLines([line]).join('\n').includes('Sticky=yes')).toBe(isHinted);
+  expect(indentLogLines([line]).join('\n').includes('StateDirectory=NAME')).toBe(isHinted);
 });
