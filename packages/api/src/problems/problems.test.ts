@@ -153,7 +153,11 @@ describe('machines', () => {
     made.api.cluster.store.put(`/muster/home/${unit}`, JSON.stringify({ machine: idOf(2) }));
     await made.api.cluster.endLoss(idOf(2));
     expect(await problems()).toMatchObject([
-      { ...absent, why: 'It has the data of data.service.' },
+      {
+        ...absent,
+        why: 'It has the data of data.service.',
+        remedy: expect.stringContaining(`restore --empty ${unit}`),
+      },
     ]);
   });
 

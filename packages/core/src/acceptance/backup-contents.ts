@@ -56,6 +56,7 @@ export function unitsInBackup(records: ClusterSnapshot, now: number): UnitsInBac
   const projectOf = (unit: string): string => records.units.get(unit)?.project?.name ?? '';
   const pinned = [...records.pins.values()]
     .filter(({ unit }) => records.units.has(unit) && hasOrGetsPin(records, unit))
+    .filter(({ isForFollowers }) => isForFollowers !== true)
     .map(({ unit, machine }) => ({ unit, machine }));
   return {
     backedUp: pinned

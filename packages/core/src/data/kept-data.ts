@@ -54,7 +54,11 @@ function needsItsData(
   all: UnitsWithFiles = snapshot,
 ): boolean {
   const facts = currentFactsOf(all, name);
-  if (!isUpgraded(snapshot) || facts.dataToKeep.length === 0 || facts.isGlobal) return false;
+  if (!isUpgraded(snapshot) || facts.isGlobal || facts.mayLoseData) return false;
+  // A service that is pinned for its own sake writes to paths that its file does not name.
+  const pin = snapshot.units.has(name) ? snapshot.pins.get(name) : undefined;
+  const hasUnnamedData = name.endsWith('.service') && pin !== undefined && !pin.isForFollowers;
+  if (facts.data.length === 0 && !hasUnnamedData) return false;
   const isReplica = templateOf(name) !== null && isBackupTurnedOff(currentFileOf(all, name));
   const project = snapshot.units.get(name)?.project?.name ?? '';
   return !isReplica && snapshot.limits.get(project)?.pool === undefined;
@@ -68,7 +72,8 @@ function mayHaveRun(snapshot: ClusterSnapshot, name: string, machine: string): b
   const { units, assignments, machineData } = snapshot;
   if (assignments.get(name)?.has(machine) !== true) return true;
   const reported = dataDirectoriesOf(snapshot, name).filter(isPlainDataPath);
-  if (currentFactsOf(snapshot, name).data.length > reported.length) return true;
+  if (reported.length === 0 || currentFactsOf(snapshot, name).data.length > reported.length)
+    return true;
 
   const tied = unitsTiedTo(snapshot, name);
   const { directories = [], filled = [] } = machineData.get(machine) ?? {};

@@ -21,6 +21,8 @@ export interface StickyPin {
   /** The project that destroyed the unit last, and still owns its `data`, as in `UnitFacts`. */
   readonly project?: string;
   readonly data?: readonly string[];
+  /** The renamed unit that took those data over. */
+  readonly heir?: string;
   /** The tags that had a `PinnedImage=` then. On the machine, they may name older images. */
   readonly pinnedTags?: readonly string[];
   readonly modRevision: Revision;

@@ -1,10 +1,12 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { StickyPinWrite } from '../interfaces/unit-registry.ts';
 import type { StickyPin } from '../model/pin.ts';
+import { isUpgraded } from '../model/releases.ts';
 import type { Unit } from '../model/unit.ts';
 import { pinnedTagsIn } from '../quadlet/pinned-images.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { parseUnitName, templateOrName } from '../unit-file/unit-name.ts';
+import { renamedUnitsOf } from './renamed-units.ts';
 
 /** Notes in a sticky unit's pin which data stay behind, and whose they are. */
 export function pinWriteBeforeDestroy(
@@ -17,16 +19,36 @@ export function pinWriteBeforeDestroy(
   const { data } = unitFactsIn(snapshot, unit.name, unit.hash);
   const pinnedTags = pinnedTagsIn(snapshot.files.get(unit.hash));
   const areTagsNoted = (pin.pinnedTags ?? []).join() === pinnedTags.join();
-  const isNoted = pin.project === project && pin.data?.join() === data.join();
+  const [heir] = isUpgraded(snapshot) ? renamedUnitsOf(snapshot, unit.name).sort() : [];
+  const isNoted = pin.project === project && pin.data?.join() === data.join() && pin.heir === heir;
   if (areTagsNoted && (data.length === 0 || isNoted)) return [];
-  const { project: _former, ...kept } = pin;
+  const { project: _project, heir: _heir, ...kept } = pin;
   const noted = {
     ...kept,
     ...(project && { project }),
+    ...(heir && { heir }),
     data,
     ...(!areTagsNoted && { pinnedTags }),
   };
   return [{ unit: unit.name, pin: noted, expect: pin.modRevision }];
+}
+
+/**
+ * Returns the pin that says where a unit's data are. If it has been created again after a rename,
+ * that is the pin of the destroyed unit which had them last, and may have moved with them.
+ */
+export function latestPinOfData({ pins, units }: ClusterSnapshot, own: StickyPin): StickyPin {
+  if (own.heir === undefined) return own;
+  const createdAt = units.get(own.unit)?.createRevision ?? 0;
+  const owners = new Set([own]);
+  // The loop also visits the pins that it adds.
+  for (const owner of owners) {
+    const heir = pins.get(owner.heir ?? '');
+    if (heir === undefined || units.has(heir.unit)) break;
+    const isBetween = owner.modRevision <= heir.modRevision && heir.modRevision < createdAt;
+    if (isBetween && heir.data?.join() === own.data?.join()) owners.add(heir);
+  }
+  return [...owners].at(-1) ?? own;
 }
 
 /**

@@ -1,5 +1,6 @@
 import { beginRebalance } from '@muster/control/cluster/write-rebalance';
 import { requestUnitMove } from '@muster/control/machines/move-unit';
+import { stickyPinsOnMachine } from '@muster/control/machines/pins';
 import { forgetMachine } from '@muster/control/machines/write-losses';
 import { writeCordon, requestDrain } from '@muster/control/machines/write-maintenance';
 import { requestReboot } from '@muster/control/updates/write-reboot';
@@ -51,9 +52,20 @@ export async function requestForMachine(
     case 'reboot':
       return (await requestReboot(writer, machine, {})).result;
     case 'forget':
-      return (await forgetMachine(writer, machine, { dropsPins: true })).result;
+      return forgetWithData(writer, machine);
     case 'rebalance':
       return (await beginRebalance({ ...writer, explainer: createExplainer() }, { atOnce: 3 }))
         .result;
   }
+}
+
+/** These machines have no disks, so removing the pins stands in for `data restore --empty`. */
+async function forgetWithData(writer: Parameters<typeof forgetMachine>[0], machine: string) {
+  const { result } = await forgetMachine(writer, machine, { dropsPins: true });
+  const snapshot = (await writer.units.cluster()).snapshot();
+  const writes = stickyPinsOnMachine(snapshot, machine).map(({ unit, modRevision }) => {
+    return { unit, pin: null, expect: modRevision };
+  });
+  if (writes.length > 0 && !snapshot.machines.has(machine)) await writer.units.writePins(writes);
+  return result;
 }

@@ -305,7 +305,7 @@ async function stageWithUnits(
     };
     const records = {
       [`unit/${name}`]: unit,
-      [`home/${name}`]: { machine: 'm1' },
+      ...(fleet.includes('Sticky=yes') && { [`home/${name}`]: { machine: 'm1' } }),
       [`runs/${name}`]: { runs: [] },
       [`project/${project}`]: { revision: 1, written: 1, unwritten: [], done: [1] },
     };

@@ -37,6 +37,7 @@ const pinCodec = namedCodec<StickyPin, 'unit'>('unit', {
   isForFollowers: field.trueOrAbsent,
   project: field.optional(field.text),
   data: field.optional(field.texts),
+  heir: field.optional(field.text),
   pinnedTags: field.optional(field.texts),
 });
 

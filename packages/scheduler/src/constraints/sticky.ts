@@ -1,7 +1,7 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { PlacementRefusal } from '@muster/core/interfaces/explainer';
 import { movesUnderWay } from '@muster/core/model/move';
-import { pinOfDestroyedOwner } from '@muster/core/projects/destroyed-data';
+import { latestPinOfData, pinOfDestroyedOwner } from '@muster/core/projects/destroyed-data';
 import { previousDataOwners } from '@muster/core/projects/renamed-units';
 import { newerPinNotes, noteAgainstPin } from '@muster/core/status/noted-records';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
@@ -55,21 +55,22 @@ function predecessorRefusal(
 /**
  * Returns the machine with the data of a sticky unit, or null if any machine may take the unit. A
  * unit that has just become sticky has no pin record yet, so its assigned machine counts. Without
- * either, as in a new cluster on the same machines, their notes count, and then the pin of a
- * destroyed unit with the same data.
+ * either, as in a new cluster on the same machines, their notes count, or the pin of a
+ * destroyed unit with the same data if that is newer.
  */
 export function stickyPinOf(snapshot: ClusterSnapshot, unit: UnitSpec): string | null {
   const { name, requirements } = unit;
   if (!requirements.isSticky) return null;
   const stored = snapshot.pins.get(name);
-  if (stored !== undefined) return stored.machine;
+  if (stored !== undefined) return latestPinOfData(snapshot, stored).machine;
   const assigned = [...(snapshot.assignments.get(name)?.values() ?? [])]
     .filter(({ role, hash }) => role === 'holder' && mayHaveWritten(snapshot, unit, hash))
     .map(({ machine }) => machine)
     .sort();
-  const noted = newerPinNotes(snapshot).get(name)?.machine ?? [];
-  const left = pinOfDestroyedOwner(snapshot, name)?.machine ?? [];
-  const known = assigned.concat(noted, left);
+  const note = newerPinNotes(snapshot).get(name);
+  const left = pinOfDestroyedOwner(snapshot, name);
+  const records = (note?.revision ?? 0) > (left?.modRevision ?? 0) ? [note, left] : [left, note];
+  const known = assigned.concat(records.flatMap((each) => each?.machine ?? []));
   return known.find((id) => snapshot.losses.get(id)?.isForgotten !== true) ?? null;
 }
 

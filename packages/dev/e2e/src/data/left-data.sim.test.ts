@@ -46,6 +46,20 @@ test('a plan says that the data of a destroyed unit stay', async () => {
   expect(await planText({ destroy: true })).toMatch(/its data stay on \S+, and only a unit/);
 });
 
+test('a unit that gets its old name back returns to where its data have moved meanwhile', async () => {
+  const store = { ...db(''), name: 'store.service' };
+  await cluster.apply({ units: [db('')] });
+  await cluster.apply({ units: [store], prune: true });
+  await cluster.byHand({ name: store.name, desiredState: 'inactive' });
+  const expected = (await cluster.snapshot()).pins.get(store.name)?.modRevision ?? 0;
+  const moved = { unit: store.name, pin: { machine: 'm2' }, expect: expected };
+  await cluster.machine(1).registry.units.writePins([moved]);
+  await cluster.apply({ units: [service('other', 'v1', 'MachineID=m2')], prune: true });
+  await cluster.apply({ units: [db('')], prune: true });
+  await cluster.clock.advance(5000);
+  expect(await cluster.machine(2).up()).toEqual(['db.service']);
+});
+
 test('a unit that is renamed by hand returns to its data', async () => {
   await cluster.byHand(db('MachineID=m2'));
   await destroyUnits(cluster.machine(1).registry.units, ['db.service'], { by: 'operator' });
