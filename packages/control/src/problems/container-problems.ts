@@ -8,7 +8,7 @@ import { shortList } from '@muster/core/text/first-few';
 import { escapeControls } from '@muster/core/text/printable';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
-import { keepVolumeAdvice, unkeptVolumesOf } from '../units/unkept-volumes.ts';
+import { keepVolumeAdvice, unkeptVolumesOf } from '../render/unkept-volumes.ts';
 import type { ProblemFinder } from './finder.ts';
 
 type Copy = Pick<UnitState, 'unit' | 'machine'>;

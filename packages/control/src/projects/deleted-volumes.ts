@@ -1,7 +1,7 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { UnitState } from '@muster/core/model/unit-state';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
-import { deletedVolumeReasons } from '../units/unkept-volumes.ts';
+import { deletedVolumeReasons } from '../render/unkept-volumes.ts';
 import type { RevisionDraft } from './draft.ts';
 import { describeUnitChanges } from './unit-changes.ts';
 

@@ -1,3 +1,4 @@
+import { setCredential } from '@muster/control/credentials/write-credential';
 import { findClusterProblems } from '@muster/control/problems/find-problems';
 import { createExplainer } from '@muster/scheduler/explain/explainer';
 import { FakeContainers } from '@muster/systemd/fake/fake-containers';
@@ -131,6 +132,25 @@ describe('a VOLUME without a mount', () => {
     expect(checks('db')).toEqual([undefined, undefined]);
     const units = [unit('db', 'User=1', 'Sticky=yes')];
     expect(await refusals('shop', ...units)).toEqual([expect.stringContaining('/db')]);
+  });
+
+  test('refuses a new secret that would restart its container', async () => {
+    for (const podman of podmans) {
+      podman.running.set('db.service', { image: 'web:1', imageId: 'a', unkeptVolumes: ['/db'] });
+      podman.written.add('/db');
+    }
+    await cluster.setCredential('key', 'a');
+    await cluster.apply({ units: [unit('db', '[Service]\nLoadCredential=key')] });
+    await cluster.clock.advance(10_000);
+    const write = { name: 'key', value: Buffer.from('b'), origin: { by: 'kim' } };
+    const set = (restartsUnits: boolean) =>
+      setCredential(cluster.machine(1).registry.units, {
+        ...write,
+        keepsPrevious: true,
+        restartsUnits,
+      });
+    await expect(set(true)).rejects.toThrow('Tmpfs=/db');
+    expect(await set(false)).toMatchObject({ result: 'updated' });
   });
 
   test('refuses each deploy that would delete new data in it, unless a line consents', async () => {
