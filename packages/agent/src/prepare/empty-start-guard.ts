@@ -24,8 +24,11 @@ import type { PreparationAttempt, PreparationStep, Provider } from './provider.t
  */
 export type LocalDataState = 'intact' | 'unmarked' | 'replaced' | 'lost' | 'new';
 
-/** The answer of a storage. `unset` means that it was not asked, as if the project has none. */
-export type StorageAnswer = 'empty' | 'snapshots' | 'silent' | 'unset';
+/**
+ * The answer of a storage. `unset` means that it was not asked, as if the project has none, and
+ * `no-backup` that there is nobody to ask.
+ */
+export type StorageAnswer = 'empty' | 'snapshots' | 'silent' | 'unset' | 'no-backup';
 
 /** The notes that a machine keeps on disk about each backup group, and each other unit with data. */
 export interface StartMarkerStore {
@@ -228,6 +231,14 @@ export class EmptyStartGuard implements Provider {
       const backup = assignment?.backup;
       if (group?.unit !== unit || this.#holds.has(unit)) continue;
       const state = markers.inspect(group);
+      if (backup === undefined) {
+        // Such a unit stays reported until its data are back, or muster starts it on the new ones.
+        const isDoubtful =
+          state === 'replaced' || (state === 'lost' && isRunningOrChanging(loaded));
+        const isReported = isDoubtful && !this.#hasStoppedMember(unit);
+        markers.noteAnswer(unit, isReported ? 'no-backup' : 'empty');
+        if (isReported) continue;
+      }
       if (state === 'lost' || (state === 'new' && !isRunningOrChanging(loaded))) continue;
       // systemd creates a deleted directory again when it starts a unit by itself.
       if (backup && state === 'replaced' && !this.#hasStoppedMember(unit)) {
@@ -265,7 +276,7 @@ export class EmptyStartGuard implements Provider {
   /** Whether a user or a reboot has stopped a member, as one does to replace its data by hand. */
   #hasStoppedMember(unit: string): boolean {
     return this.#members
-      .filter(({ assignment }) => assignment?.backup?.unit === unit)
+      .filter(({ assignment }) => groupIn(assignment)?.unit === unit)
       .some(
         ({ checkpoint }) =>
           checkpoint === null || (checkpoint.wasStarted && checkpoint.desiredState === 'loaded'),

@@ -33,8 +33,16 @@ export const findUnitsAwaitingRestore: ProblemFinder = ({ snapshot, now }) => {
 export const findUncheckedStarts: ProblemFinder = ({ snapshot, now }) =>
   [...snapshot.machines.values()].flatMap(({ id, uncheckedStarts = [] }) =>
     uncheckedStarts.flatMap(({ unit, hasSnapshots }) => {
-      if (snapshot.assignments.get(unit)?.get(id)?.backup?.unit !== unit) return [];
+      const { backup, directories } = snapshot.assignments.get(unit)?.get(id) ?? {};
       const common = { subject: unit, units: [unit], machines: [id] };
+      if (directories !== undefined)
+        return {
+          ...common,
+          title: `${unit} may run without its data`,
+          why: `${shortList(directories)} was deleted or replaced while the unit was in use, and systemd creates a missing directory again.`,
+          remedy: `Stop the unit, put its data back, and start it. If the present data are the right ones, keep them: musterctl restart ${unit}`,
+        };
+      if (backup?.unit !== unit) return [];
       if (hasSnapshots)
         return {
           ...common,

@@ -31,6 +31,7 @@ function previewDraft(
     ...unit,
     restarts: current?.restarts ?? 0,
     origin: { by: 'plan' },
+    project: { name: project.name, revision: project.revision + 1 },
     createRevision: current?.createRevision ?? revision,
     modRevision: revision,
   }));

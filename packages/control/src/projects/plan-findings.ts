@@ -8,7 +8,7 @@ import {
   omittedDataHarms,
   renamedDirectoryHarms,
   undecidedPathHarms,
-} from './data-harms.ts';
+} from './revision-harms.ts';
 import type { RevisionDraft } from './draft.ts';
 import {
   findDataWarnings,

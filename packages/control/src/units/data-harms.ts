@@ -9,7 +9,7 @@ import { splitDataWarnings } from '@muster/core/data/split-data';
 import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { StickyPinFields } from '@muster/core/model/pin';
-import { localDataMounts } from '@muster/core/options/sticky';
+import { dataToLeave, localDataMounts } from '@muster/core/options/sticky';
 import type { ProjectUnits } from '@muster/core/projects/unit-dependencies';
 import { shortList } from '@muster/core/text/first-few';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
@@ -22,7 +22,7 @@ export function dataLocationOf(snapshot: ClusterSnapshot, unit: string): StickyP
 }
 
 /** Whether one of these directories or volumes has the path. */
-function isPathAmong(paths: readonly string[], path: string): boolean {
+export function isPathAmong(paths: readonly string[], path: string): boolean {
   return paths.some((each) => directoryContains(publicStatePath(each), path));
 }
 
@@ -44,22 +44,23 @@ export function leftDataHarms(
     const [was, is] = [currentFactsOf(snapshot, unit), currentFactsOf(after, unit)];
     const old = snapshot.units.has(unit) ? was.dataToKeep : (snapshot.pins.get(unit)?.data ?? []);
     const location = old.length === 0 ? null : dataLocationOf(snapshot, unit);
-    if (location === null || was.isGlobal || is.isGlobal || is.mayLoseData) return [];
+    if (location === null || was.isGlobal || is.mayLoseData) return [];
 
     // A unit that gets no other path may only stop sharing one, or have dropped its sandbox.
     const startsEmpty = is.data.some((path) => !isPathAmong(old, path));
     const permitted = localDataMounts(currentFileOf(snapshot, unit), unit)
       .filter(({ option }) => option.startsWith('ReadWrite'))
       .map(({ source }) => source);
-    const left = old
-      .filter((path) => !isPathAmong(is.data, path))
+    const settled = [...is.data, ...dataToLeave(currentFileOf(after, unit), unit)];
+    const left = [...new Set(old)]
+      .filter((path) => !isPathAmong(settled, path))
       .filter(
         (path) => startsEmpty || !(permitted.includes(path) || isUsedByOther(after, unit, path)),
       );
     if (left.length === 0) return [];
-    const place = `${shortList([...new Set(left)])} on ${pinnedMachineName(snapshot, location)}`;
-    const message = `it would start without its data, which stay in ${place}: keep that name in its file`;
-    return { unit, message, consent: 'Sticky=no' };
+    const place = `${shortList(left)} on ${pinnedMachineName(snapshot, location)}`;
+    const message = `it would no longer use its data in ${place}: keep that name in its file`;
+    return { unit, message, consent: `LeaveData=${left.join(' ')}` };
   });
 }
 

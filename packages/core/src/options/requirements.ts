@@ -235,6 +235,7 @@ export const fleetOptions = [
   'Replaces',
   'Global',
   'Sticky',
+  'LeaveData',
   ...backupOptionNames,
   'Once',
   'Files',

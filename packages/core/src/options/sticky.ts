@@ -6,6 +6,7 @@ import type { UnitFileFindings } from '../unit-file/findings.ts';
 import { optionValues, parseSystemdBoolean } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers } from '../unit-file/unit-name.ts';
+import { fleetSection } from './option-values.ts';
 
 /**
  * Reads `Sticky=`, whose default is whether the unit keeps data on its machine. A misspelt value is
@@ -23,6 +24,13 @@ export function readStickyOption(
     problems: isValid ? [] : [`Sticky=${value} is neither yes nor no`],
     warnings: stickyOption && isGlobal ? [`Sticky=${value} has no effect on a global unit`] : [],
   };
+}
+
+/** Returns the directories and volumes that `LeaveData=` allows a change to leave behind. */
+export function dataToLeave(file: UnitFile, name: string): string[] {
+  return optionValues(file, fleetSection, 'LeaveData')
+    .flatMap(splitArguments)
+    .map((path) => normalised(path, name));
 }
 
 /** Paths that hold no unit data: they belong to the system, or their content is disposable. */

@@ -59,7 +59,7 @@ export function pinOfDestroyedOwner(snapshot: ClusterSnapshot, name: string): St
   const unit = snapshot.units.get(name);
   const paths = unit === undefined ? [] : unitFactsIn(snapshot, name, unit.hash).data;
   const isFormerOwner = (pin: StickyPin): boolean =>
-    pin.project === unit?.project?.name &&
+    (pin.project === undefined || pin.project === (unit?.project?.name ?? pin.project)) &&
     parseUnitName(pin.unit).instance === parseUnitName(name).instance;
   const latest = paths
     .flatMap((path) => pinsByPath(snapshot).get(path) ?? [])

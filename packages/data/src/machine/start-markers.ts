@@ -52,7 +52,8 @@ export class UnitStartMarkers implements StartMarkerStore {
   inspect(group: GuardedData): LocalDataState {
     const marker = this.#read(group.unit);
     const directories = this.#directoriesOf(group);
-    if (marker === null) return directories.some(({ hasData }) => hasData) ? 'unmarked' : 'new';
+    if (marker === null)
+      return directories.some((each) => each.hasData || this.#isMarked(each)) ? 'unmarked' : 'new';
     const replaced = replacedAmong(directories, marker);
     if (replaced.length === 0) return 'intact';
     return replaced.every(({ hasData }) => hasData) ? 'replaced' : 'lost';
@@ -111,7 +112,7 @@ export class UnitStartMarkers implements StartMarkerStore {
   notedAnswer(unit: string): StorageAnswer {
     const text = this.#read(`${unit}.unchecked`);
     if (text === null) return 'empty';
-    return text === 'snapshots' || text === 'silent' ? text : 'unset';
+    return text === 'snapshots' || text === 'silent' || text === 'no-backup' ? text : 'unset';
   }
 
   /** Returns the value of `Machine.uncheckedStarts`. */
@@ -121,9 +122,16 @@ export class UnitStartMarkers implements StartMarkerStore {
       .flatMap((unit): UncheckedStart[] => {
         const answer = tryOrNull(() => this.notedAnswer(unit));
         if (answer === 'snapshots') return [{ unit, hasSnapshots: true }];
-        return answer === 'silent' ? [{ unit }] : [];
+        return answer === 'silent' || answer === 'no-backup' ? [{ unit }] : [];
       });
     return starts.length === 0 ? undefined : starts;
+  }
+
+  /** Whether another unit has had this very directory, which may be empty at the time of a rename. */
+  #isMarked({ path, birth }: DataDirectory): boolean {
+    if (birth === 'missing') return false;
+    const names = readIfPresent(() => readdirSync(this.#directory)) ?? [];
+    return names.some((name) => this.#read(name)?.split('\n').includes(`${birth} ${path}`));
   }
 
   #directoriesOf({ unit, paths }: GuardedData): DataDirectory[] {

@@ -147,6 +147,26 @@ describe('without a backup', () => {
     expect(machine.questions).toBe(0);
   });
 
+  test('a directory that systemd has created again is reported until a start accepts it', async () => {
+    machine.write('a');
+    await machine.start(['a'], true);
+    renameSync(`${machine.root}/a`, `${machine.root}/old`);
+    machine.write('a');
+    await machine.clock.advance(30_000);
+    expect(machine.markers.listUnchecked()).toEqual([{ unit }]);
+    expect(await machine.start(['a'], true)).toBe('started');
+    await machine.clock.advance(30_000);
+    expect(machine.markers.listUnchecked()).toBeUndefined();
+  });
+
+  test('a renamed unit starts on the directory that its predecessor has emptied', async () => {
+    machine.write('a');
+    machine.markers.markStarted({ unit: 'old.service', paths: [`${machine.root}/a`] });
+    machine.filled = ['a'];
+    rmSync(`${machine.root}/a/rows`);
+    expect(await machine.start(['a'])).toBe('started');
+  });
+
   test('it waits on a wiped disk, even if that has a lost+found', async () => {
     machine.filled = ['a'];
     mkdirSync(`${machine.root}/a/lost+found`, { recursive: true });

@@ -20,7 +20,7 @@ beforeEach(async () => {
 afterEach(() => cluster.stop());
 
 describe('a changed directory', () => {
-  const left = /^db.service: .* stay in \/var\/lib\/db on \S+: .* add Sticky=no to/;
+  const left = /^db.service: .* in \/var\/lib\/db on \S+: .* add LeaveData=\/var\/lib\/db to/;
 
   test('is refused under apply and start, until the file consents', async () => {
     await cluster.apply({ units: [db('db')] });
@@ -28,7 +28,10 @@ describe('a changed directory', () => {
     await expect(cluster.byHand({ ...db('new'), replace: true })).rejects.toThrow(left);
     expect(await refusalsOf(service('db'))).toEqual([expect.stringMatching(left)]);
     expect(await refusalsOf(db('db new'))).toEqual([]);
+    expect(await refusalsOf(db('new', 'Global=yes'))).toEqual([expect.stringMatching(left)]);
     expect(await refusalsOf(db('new', 'Sticky=no'))).toEqual([]);
+    await cluster.apply({ units: [db('new', 'LeaveData=/var/lib/db/')] });
+    expect((await cluster.snapshot()).pins.has('db.service')).toBe(true);
   });
 
   test('is refused after the unit was destroyed', async () => {
@@ -48,7 +51,7 @@ describe('a changed directory', () => {
     await cluster.clock.advance(5_000);
     expect((await cluster.snapshot()).pins.get('store.service')?.inheritedFrom).toBeDefined();
     expect(await refusalsOf(unit('store', 'StateDirectory=new'))).toEqual([
-      expect.stringMatching(/^store.service: .* stay in \/var\/lib\/db on/),
+      expect.stringMatching(/^store.service: .* its data in \/var\/lib\/db on/),
     ]);
   });
 
@@ -76,6 +79,7 @@ test.each([
   ['%p', '', [expect.stringMatching(/empty \/var\/lib\/store, while the data of db.service/)]],
   ['db', '', []],
   ['%p', 'Sticky=no', []],
+  ['%p', 'LeaveData=/var/lib/db', []],
 ])('a rename with StateDirectory=%s and "%s"', async (directory, fleet, refusals) => {
   await cluster.apply({ units: [db('%p')] });
   expect(await refusalsOf(unit('store', `StateDirectory=${directory}`, fleet))).toEqual(refusals);

@@ -60,6 +60,23 @@ test('a unit that gets its old name back returns to where its data have moved me
   expect(await cluster.machine(2).up()).toEqual(['db.service']);
 });
 
+test.each(['by hand', 'in its project'])(
+  'a plan knows the data that a unit has left %s',
+  async (how) => {
+    const other = service('other', 'v1', 'MachineID=m2');
+    if (how === 'by hand') {
+      await cluster.byHand(db('MachineID=m2'));
+      await destroyUnits(cluster.machine(1).registry.units, ['db.service'], { by: 'operator' });
+    } else await cluster.apply({ units: [db('MachineID=m2')] });
+    await cluster.apply({ units: [other], prune: true });
+    await cluster.clock.advance(5000);
+    const units = [other, { ...db(''), name: 'store.service' }];
+    expect((await cluster.plan({ units })).changes[0]?.placement?.machines).toEqual(['m2']);
+    await cluster.apply({ units });
+    expect(await cluster.machine(2).up()).toContain('store.service');
+  },
+);
+
 test('a unit that is renamed by hand returns to its data', async () => {
   await cluster.byHand(db('MachineID=m2'));
   await destroyUnits(cluster.machine(1).registry.units, ['db.service'], { by: 'operator' });

@@ -4,7 +4,7 @@ import type { Random } from '../random.ts';
 export const programs = ['db', 'index', 'web'] as const;
 export type Program = (typeof programs)[number];
 
-export interface Service {
+interface Service {
   readonly stem: string;
   /** Null if the program keeps no data. It may be `%p`. */
   readonly directory: string | null;

@@ -249,7 +249,9 @@ async function findBackup(
   const name = unitNameOf(argument);
   const found = backupNamed(await connect().dataBackups(), argument);
   if (found === undefined)
-    throw new CommandFailedError(`there is no unit ${name} with Backup=: see musterctl data list`);
+    throw new CommandFailedError(
+      `there is no unit ${name} with Backup=: see musterctl data list. Without one, a unit can only be restored with --empty`,
+    );
   if (needsSecret) await assertHasSecret(connect, found.project);
   return found;
 }

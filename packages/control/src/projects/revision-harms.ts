@@ -3,12 +3,12 @@ import { backupUnitsOf } from '@muster/core/data/backup-names';
 import { currentFactsOf, currentFileOf, unitsTiedTo } from '@muster/core/data/directories';
 import type { UnitsWithFiles } from '@muster/core/data/directories';
 import { isBackupTurnedOff } from '@muster/core/options/backup';
-import { isManagedDataMount, localDataMounts } from '@muster/core/options/sticky';
+import { dataToLeave, isManagedDataMount, localDataMounts } from '@muster/core/options/sticky';
 import { groupBy } from '@muster/core/runtime/group-by';
 import { shortList } from '@muster/core/text/first-few';
 import { optionValues } from '@muster/core/unit-file/parser';
 import { parseUnitName, templateOf, templateOrName } from '@muster/core/unit-file/unit-name';
-import { dataLocationOf, isUsedByOther, leftDataHarms } from '../units/data-harms.ts';
+import { dataLocationOf, isPathAmong, isUsedByOther, leftDataHarms } from '../units/data-harms.ts';
 import type { Harm } from '../units/harms.ts';
 import { pinnedMachineName } from '../render/left-data.ts';
 import type { RevisionDraft } from './draft.ts';
@@ -45,30 +45,31 @@ export function changedDirectoryHarms(draft: RevisionDraft): Harm[] {
 export function renamedDirectoryHarms(draft: RevisionDraft): Harm[] {
   const { snapshot, last, next, pins, predecessors } = draft;
   const after = contentOf(draft);
-  const [left] = [...next.dropped.keys()]
+  const dropped = [...next.dropped.keys()]
     .filter((unit) => last?.units.has(unit) === true && !predecessors.has(unit))
     .filter((unit) => !next.units.has(templateOf(unit) ?? ''))
     .flatMap((unit) => {
       const [facts, location] = [currentFactsOf(snapshot, unit), dataLocationOf(snapshot, unit)];
       if (!facts.isSticky || location === null) return [];
       const paths = facts.data.filter((path) => !isUsedByOther(after, unit, path));
-      const place = `${shortList(paths)} on ${pinnedMachineName(snapshot, location)}`;
-      return paths.length === 0 ? [] : { unit, place };
+      return paths.map((path) => ({ unit, path, machine: pinnedMachineName(snapshot, location) }));
     });
-  if (left === undefined) return [];
+  if (dropped.length === 0) return [];
 
   return unitsWithNewFile(draft).flatMap(({ name: unit, desiredState }) => {
     const isKnown = snapshot.units.has(templateOrName(unit));
     if (isKnown || pins.has(unit) || desiredState === 'inactive') return [];
     const { isSticky, data } = currentFactsOf(after, unit);
     const empty = isSticky ? data.filter((path) => !isUsedByOther(snapshot, unit, path)) : [];
-    if (empty.length === 0) return [];
+    const accepted = dataToLeave(currentFileOf(after, unit), unit);
+    const left = dropped.filter(({ path }) => !isPathAmong(accepted, path));
+    const [first] = left;
+    if (empty.length === 0 || first === undefined) return [];
     const returns = snapshot.pins.has(unit);
-    const message = `it would start with ${returns ? 'its earlier' : 'an empty'} ${shortList(empty)}, while the data of ${left.unit} stay in ${left.place}: for a rename, write out that old name in its file. If the two are unrelated, remove ${left.unit} in a deploy of its own`;
     return {
       unit,
-      message,
-      consent: 'Sticky=no',
+      message: `it would start with ${returns ? 'its earlier' : 'an empty'} ${shortList(empty)}, while the data of ${first.unit} stay in ${first.path} on ${first.machine}: for a rename, write out that old name in its file`,
+      consent: `LeaveData=${[...new Set(left.map(({ path }) => path))].join(' ')}`,
       isDeployed: returns && hasEarlierFile(draft, unit),
     };
   });
@@ -119,7 +120,11 @@ export function endedBackupHarms(draft: RevisionDraft): Harm[] {
     const isDecided =
       isBackupTurnedOff(currentFileOf(after, unit)) ||
       unitsTiedTo(after, unit).some((name) => currentFactsOf(after, name).backup !== null);
-    const message = 'its backups would end, and a restore needs Backup= too: keep that line';
+    const replica =
+      templateOf(unit) === null
+        ? ''
+        : '. With Backup=no, an instance counts as a replica, which may start empty';
+    const message = `its backups would end, and a restore needs Backup= too: keep that line${replica}`;
     return isDecided ? [] : { unit, message, consent: 'Backup=no' };
   });
 }
