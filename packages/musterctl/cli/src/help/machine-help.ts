@@ -113,7 +113,7 @@ export const machineHelp = {
   },
   move: {
     details:
-      'The unit moves as in a drain, even with MaxUnavailable=0. Units that MachineOf= ties to it move too. If it fails on the new machine, it stays on the old one. For a unit with Sticky=yes, the cluster copies its StateDirectory= and named volumes with rsync, stops the units, copies and verifies the rest, and starts them on the new machine. If they fail there before they have written anything, they go back. That goes on if musterctl ends. Ctrl-C cancels it until the copy is verified. If the data cannot be copied, as from a dead machine, the move needs --without-data.',
+      'The unit moves as in a drain, even with MaxUnavailable=0. Units that MachineOf= ties to it move too. If it fails on the new machine, it stays on the old one. For a stateful unit, the cluster copies its StateDirectory= and named volumes with rsync, stops the units, copies and verifies the rest, and starts them on the new machine. If they fail there before they have written anything, they go back. That goes on if musterctl ends. Ctrl-C cancels it until the copy is verified. If the data cannot be copied, as from a dead machine, the move needs --without-data.',
     examples: [
       ['move ledger node-1', 'moves a service to this machine'],
       ['move shop-db node-1', 'moves a stateful unit and its data'],
