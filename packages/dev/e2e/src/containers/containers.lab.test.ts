@@ -61,6 +61,8 @@ test('a template with a volume and a network starts without a daemon-reload', as
       'PublishPort=8080:80',
       'Network=shop.network',
       'Volume=data.volume:/data',
+      '[X-Fleet]',
+      'Sticky=no',
       '[Install]',
       'WantedBy=default.target',
     ),
@@ -73,11 +75,9 @@ test('a template with a volume and a network starts without a daemon-reload', as
       ) + onFirst,
   });
   const said = await ctl('start web@{1..2}.container hello@1');
-  expect(
-    said
-      .split('\n')
-      .filter((line) => !/launched on|inactive|activating|stay on the machine/.test(line)),
-  ).toEqual([]);
+  expect(said.split('\n').filter((line) => !/launched on|inactive|activating/.test(line))).toEqual(
+    [],
+  );
   await answers(1, 8090, 'container 1');
   for (const machine of [1, 2]) {
     await answers(machine, 8080, '1');
