@@ -62,7 +62,12 @@ describe('with a machine that is down', () => {
     'GET /v1/data-copies': { copies: [{ ...copy, bytes: null }], snapshots: [] },
     'GET /v1/machine-names': { machines: [{ id, state: 'absent', hostname: 'node-9', names: [] }] },
     'GET /v1/homes': { homes: [{ unit, machine: id, hostname: 'node-9' }] },
-    [`GET /v1/units/${unit}/data-restore-plan`]: { machine: 'a', from: null, finishedJobs: [] },
+    [`GET /v1/units/${unit}/data-restore-plan`]: {
+      machine: 'a',
+      from: null,
+      finishedJobs: [],
+      omitted: [],
+    },
   };
 
   beforeEach(() => {
