@@ -2,6 +2,7 @@ import type { UnitRegistry, UnitWrite } from '@muster/core/interfaces/unit-regis
 import type { Origin } from '@muster/core/model/unit';
 import { pinWriteBeforeDestroy } from '@muster/core/projects/destroyed-data';
 import { isRestorePending } from '@muster/core/recovery/restore';
+import { fallbackOnError, StoreFullError } from '@muster/core/runtime/errors';
 import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
 import type { DestroyResultBody } from '@muster/protocol/bodies';
 import { retryOnConflict } from '../common/retry.ts';
@@ -61,7 +62,10 @@ async function noteDataInPins(
   const writes = withData.flatMap(({ unit }) =>
     pinWriteBeforeDestroy(snapshot, unit, unit.project?.name),
   );
-  return writes.length === 0 || (await registry.writePins(writes)).type === 'written';
+  if (writes.length === 0) return true;
+  // Destroying units is how a user makes room in a full etcd, so it must work without the note.
+  const result = await registry.writePins(writes).catch(fallbackOnError(StoreFullError, null));
+  return result === null || result.type === 'written';
 }
 
 /** Releases units destroyed during the hold, which machines would keep as unknown to the backup. */

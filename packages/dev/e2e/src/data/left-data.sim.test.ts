@@ -1,6 +1,7 @@
 import { planMetadata } from '@muster/control/machines/plan-metadata';
 import { renderLeftData } from '@muster/control/render/left-data';
 import { destroyUnits } from '@muster/control/units/destroy-units';
+import { StoreFullError } from '@muster/core/runtime/errors';
 import { createExplainer } from '@muster/scheduler/explain/explainer';
 import { ProjectCluster, service } from '../projects/project-cluster.ts';
 
@@ -76,6 +77,14 @@ test.each(['by hand', 'in its project'])(
     expect(await cluster.machine(2).up()).toContain('store.service');
   },
 );
+
+test('a unit with data is destroyed although etcd is too full to note them in its pin', async () => {
+  await cluster.byHand(db(''));
+  const { units } = cluster.machine(1).registry;
+  Object.assign(units, { writePins: () => Promise.reject(new StoreFullError('etcd is full')) });
+  const results = await destroyUnits(units, ['db.service'], { by: 'operator' });
+  expect(results).toMatchObject([{ result: 'destroyed' }]);
+});
 
 test('a unit that is renamed by hand returns to its data', async () => {
   await cluster.byHand(db('MachineID=m2'));
