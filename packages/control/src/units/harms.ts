@@ -6,7 +6,7 @@ import { firstFewSentences } from '@muster/core/text/first-few';
  */
 export interface Harm {
   readonly unit: string;
-  /** What would happen, and how to avoid it. */
+  /** The sentence describes the harm, and says how to avoid it. */
   readonly message: string;
   /** The line with which the file accepts it. */
   readonly consent: string;

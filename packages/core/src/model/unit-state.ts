@@ -97,7 +97,7 @@ export interface RunningContainer {
   readonly imageId: string;
   /** The paths that the image declares as `VOLUME` and the unit does not mount. */
   readonly unkeptVolumes: readonly string[];
-  /** Those of `unkeptVolumes` that have had a file which the image has not brought. Absent if none. */
+  /** The paths among `unkeptVolumes` to which the container has written a file. Absent if none. */
   readonly writtenVolumes?: readonly string[];
 }
 

@@ -63,7 +63,7 @@ export interface Setup extends Network {
   readonly logins: SetupWishes['logins'];
   readonly step: StepReporter;
   readonly settingChanges: readonly SettingChange[];
-  /** What the upgrade changes for the cluster's units. */
+  /** These warnings name the units whose behaviour the upgrade changes. */
   readonly unitWarnings: readonly string[];
 }
 

@@ -4,7 +4,7 @@ import { StatefulRig } from './rig.ts';
 import type { ViewDefect } from './rig.ts';
 import { User } from './user.ts';
 
-/** What happens next, with the relative frequency of each. */
+/** The events of the scenario, with their relative frequencies. */
 const events = {
   edit: 24,
   drain: 2,

@@ -1,4 +1,4 @@
-/** What a process does with data, read from its unit file without muster's code. */
+/** A process's use of data, read from its unit file without muster's code. */
 interface Use {
   readonly program: string;
   readonly path: string;
