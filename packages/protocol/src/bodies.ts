@@ -109,7 +109,10 @@ export type MovesBody = BodyOf<typeof moves.movesResponse>;
 export type DataMovePlanBody = BodyOf<typeof moves.dataMovePlanResponse>;
 export type MoveBegunBody = BodyOf<typeof moves.moveBegunResponse>;
 
-export type ProjectApplyRequest = BodyOf<typeof projects.projectApplyRequest>;
+export type ProjectApplyRequest = BodyOf<typeof projects.projectApplyRequest> & {
+  /** Asks for the defaults of musterctl. It is sent as `projectApplyQuery`, and not in the body. */
+  readonly defaults?: { readonly overlays: readonly string[] };
+};
 export type ProjectPlanBody = BodyOf<typeof projects.projectPlanResponse>;
 export type PlannedUnitChangeBody = ProjectPlanBody['changes'][number];
 export type ProjectAppliedBody = BodyOf<typeof projects.projectAppliedResponse>;

@@ -1,4 +1,6 @@
 import type { ControlContext, PlanningWriteContext } from '@muster/control/common/context';
+import { storeMergedAssets } from '@muster/control/files/merge-assets';
+import type { ProjectApplyContext } from '@muster/control/projects/apply-project';
 import { requestOrigin } from './caller.ts';
 import type { HttpExchange } from './exchange.ts';
 
@@ -9,4 +11,17 @@ export function writeContextOf(
   const { units, explainer, self, clock } = context;
   const origin = requestOrigin(req, self.hostname, clock.now());
   return { units, explainer, clock, signal, origin };
+}
+
+export function applyContextOf(
+  exchange: HttpExchange,
+  context: ControlContext,
+): ProjectApplyContext {
+  const { signal, caller, budget } = exchange;
+  const uploader = { ...context, signal, deployerOf: caller.project };
+  return {
+    ...writeContextOf(exchange, context),
+    budget,
+    mergeAssets: (merges) => storeMergedAssets(uploader, merges, budget),
+  };
 }

@@ -1,6 +1,4 @@
 import type { ControlContext } from '@muster/control/common/context';
-import { storeMergedAssets } from '@muster/control/files/merge-assets';
-import type { AssetMerge } from '@muster/control/files/merge-assets';
 import {
   applyProject,
   currentSnapshot,
@@ -19,11 +17,12 @@ import { withSystemdWarnings } from '@muster/control/units/lint-units';
 import { InvalidInputError } from '@muster/core/runtime/errors';
 import { attemptRequest } from '@muster/protocol/schemas/attempt-schemas';
 import * as schemas from '@muster/protocol/schemas/project-schemas';
+import { projectApplyQuery } from '@muster/protocol/schemas/queries';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
-import { writeContextOf } from '../http/write-context.ts';
+import { applyContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
-import { readValidJson } from '../v1/check-body.ts';
+import { readValidJson, validateQuery } from '../v1/check-body.ts';
 import { defineOperations } from '../v1/define-operations.ts';
 import { projectInPath } from '../v1/read-request.ts';
 
@@ -57,6 +56,7 @@ export const projectOperations = defineOperations({
       isReadOnly: true,
       deployers: 'revision',
       summary: 'Returns what an apply would do. Nothing is written.',
+      query: projectApplyQuery,
       errors: planErrors,
       handle: async (exchange, context) => {
         const [writer, name, request] = await readApplyRequest(exchange, context);
@@ -71,6 +71,7 @@ export const projectOperations = defineOperations({
       isReadOnly: true,
       roles: ['reader'],
       summary: 'Returns the plan for `units` without values. Nothing is written.',
+      query: projectApplyQuery,
       errors: planErrors,
       handle: async (exchange, context) => {
         const [writer, name, request] = await readApplyRequest(exchange, context);
@@ -143,6 +144,7 @@ export const projectOperations = defineOperations({
       deployers: 'revision',
       summary:
         'Applies a new revision, which the leader rolls out (202). 200 means that nothing differs.',
+      query: projectApplyQuery,
       errors: [
         ...planErrors,
         'conflict',
@@ -165,10 +167,9 @@ export const projectOperations = defineOperations({
 });
 
 async function readApplyRequest(exchange: HttpExchange, context: ControlContext) {
-  const request = await readValidJson(exchange, schemas.projectApplyRequest);
-  const uploader = { ...context, signal: exchange.signal, deployerOf: exchange.caller.project };
-  const mergeAssets = (merges: readonly AssetMerge[]) =>
-    storeMergedAssets(uploader, merges, exchange.budget);
-  const writer = { ...writeContextOf(exchange, context), budget: exchange.budget, mergeAssets };
-  return [writer, projectInPath(exchange), request] as const;
+  const body = await readValidJson(exchange, schemas.projectApplyRequest);
+  const query = validateQuery(projectApplyQuery, exchange.query);
+  const overlays = query.overlays?.split('/') ?? [];
+  const request = { ...body, ...(query.defaults === 'true' && { defaults: { overlays } }) };
+  return [applyContextOf(exchange, context), projectInPath(exchange), request] as const;
 }

@@ -1,4 +1,5 @@
 import type { ControlContext } from '@muster/control/common/context';
+import { redoUndoneRevision } from '@muster/control/projects/redo-revision';
 import { retryAttempt } from '@muster/control/projects/write-attempt';
 import { renderFailedChanges } from '@muster/control/rolling-updates/change-notes';
 import type { ChangeRetryTarget } from '@muster/control/rolling-updates/plan-retry';
@@ -6,7 +7,7 @@ import { retryFailedChange } from '@muster/control/rolling-updates/retry-change'
 import { fallbackOnError, NotFoundError } from '@muster/core/runtime/errors';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
-import { writeContextOf } from '../http/write-context.ts';
+import { applyContextOf, writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import { defineOperations } from '../v1/define-operations.ts';
 import { projectInPath, unitNameInPath } from '../v1/read-request.ts';
@@ -34,8 +35,8 @@ export const failedChangeOperations = defineOperations({
       changesUnits: true,
       deployers: 'project',
       summary:
-        'Retries what has failed in the rollout of a project, and its failed or held commit (202), if there is any.',
-      errors: retryErrors,
+        'Retries what has failed in the rollout of a project, its failed or held commit, or the revision that the leader has just rolled back (202), if there is any.',
+      errors: [...retryErrors, 'refused', 'stale-plan', 'store-full'],
       handle: retryProject,
     },
   },
@@ -49,11 +50,19 @@ async function retry(exchange: HttpExchange, context: ControlContext, target: Ch
 async function retryProject(exchange: HttpExchange, context: ControlContext) {
   const project = projectInPath(exchange);
   const sync = await retryAttempt(context, project);
-  if (sync === null) return retry(exchange, context, { project });
+  if (sync === null) return redoOrRetry(exchange, context, project);
   // The project does not exist if its first commit has failed.
   const rollout = await retryFailedChange(writeContextOf(exchange, context), { project }).catch(
     fallbackOnError(NotFoundError, null),
   );
   const rest = rollout?.result === 'begun' ? rollout : { units: [], runAgain: [] };
   return sendJson(exchange.res, 202, { ...sync, ...rest, result: 'begun' as const });
+}
+
+async function redoOrRetry(exchange: HttpExchange, context: ControlContext, project: string) {
+  const redone = await redoUndoneRevision(applyContextOf(exchange, context), project);
+  if (redone === null) return retry(exchange, context, { project });
+  const { revision, number } = redone;
+  const body = { revision, result: 'begun' as const, number, units: [], runAgain: [] };
+  return sendJson(exchange.res, 202, body);
 }

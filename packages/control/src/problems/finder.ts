@@ -16,7 +16,11 @@ export interface ProblemEvidence {
   readonly copies: readonly CopyStateWithCondition[];
   readonly pending: readonly PendingUnit[];
   readonly absent: readonly { readonly id: string; readonly isHeldBack: boolean }[];
-  readonly stuckRollouts: readonly (StuckChange & { project: string; number: number })[];
+  readonly stuckRollouts: readonly (StuckChange & {
+    project: string;
+    number: number;
+    notUndone?: string;
+  })[];
   /** Rolling updates outside a rollout. `group` is a template, or a unit that is no instance. */
   readonly stuckRollingUpdates: readonly (StuckChange & { group: string })[];
   /** The rollouts that are neither done nor stuck. Recent ones may be omitted. */

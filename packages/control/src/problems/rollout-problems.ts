@@ -10,16 +10,22 @@ import { surgeNameOf } from '@muster/core/unit-file/surge-name';
 import type { ProblemFinder, RunningRollout } from './finder.ts';
 
 export const findStuckRollouts: ProblemFinder = ({ stuckRollouts, snapshot, silentSince }) =>
-  stuckRollouts.map(({ project, number, why, since = null, stuckAt }) => ({
+  stuckRollouts.map(({ project, number, why, since = null, stuckAt, notUndone }) => ({
     subject: project,
     title: `The rollout of ${project} is stuck at revision ${number}`,
-    why: why ?? '',
+    why: `${why ?? ''}${whyItStays(snapshot, project, notUndone)}`,
     impact: silentSince === null ? projectImpact(snapshot, project) : '',
     remedy: correctionRemedy(snapshot, project),
     project,
     since,
     causedBy: stuckAt?.unit ?? null,
   }));
+
+/** A project's first revision has nothing to go back to, which needs no saying. */
+function whyItStays({ projects }: ClusterSnapshot, project: string, notUndone?: string): string {
+  const isFirst = projects.get(project)?.done.length === 0;
+  return notUndone === undefined || isFirst ? '' : `. It is not rolled back: ${notUndone}`;
+}
 
 /** Finds rollouts that wait for something that neither ends nor fails, such as a job that hangs. */
 export const findStalledRollouts: ProblemFinder = ({

@@ -1,6 +1,7 @@
 import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
 import type { ProjectRevision } from '@muster/core/model/project';
-import { hasFailedUnit, planAtomicUndo, stuckRolloutMs } from '@muster/core/projects/atomic-undo';
+import { isUpgraded } from '@muster/core/model/releases';
+import { atomicUndoRefusal, isUndoDue, stuckRolloutMs } from '@muster/core/projects/atomic-undo';
 import { currentProjectRevision } from '@muster/core/projects/pending-writes';
 import { warnOnce } from '@muster/core/runtime/log';
 import type { ClockAndLog } from '@muster/core/runtime/log';
@@ -9,12 +10,13 @@ import type { RolloutBody } from '@muster/protocol/bodies';
 import { RequestError, isRefusal } from '../common/errors.ts';
 import { applyProject, planProject } from './apply-project.ts';
 import type { ProjectApplyContext } from './apply-project.ts';
-import { isUndoneOnFailure, renderRollout } from './render-projects.ts';
+import { renderRollout } from './render-projects.ts';
+import { isUndoneOnFailure } from './rollback-status.ts';
 
 export type AtomicUndoContext = Omit<ProjectApplyContext, 'origin'> & ClockAndLog;
 
 /**
- * Undoes the failed revisions of `apply --atomic` while this musterd leads. Both the undo and its
+ * Undoes the atomic revisions that have failed while this musterd leads. Both the undo and its
  * refusal are conditional on the project's record, so a second or a former leader changes nothing.
  */
 export async function undoFailedRevisions(
@@ -63,7 +65,7 @@ function failureOf(
   const revision = project && currentProjectRevision(snapshot, project);
   if (!revision || !isUndoneOnFailure(snapshot, project, revision)) return null;
   const rollout = renderRollout(snapshot, explainer, name);
-  return hasFailedUnit(rollout) ? { revision, rollout } : null;
+  return isUndoDue(rollout) ? { revision, rollout } : null;
 }
 
 /** Stores the undo or its refusal. A refusal is final, so that no undo disturbs a repair by hand. */
@@ -96,24 +98,27 @@ async function undo(
   const writer: ProjectApplyContext = {
     ...context,
     origin: { by: revision.origin.by, at: context.clock.now() },
-    undoes: { number, why: rollout.why ?? '' },
+    undoes: { number, why: rollout.why ?? '', ...(isUpgraded(snapshot) && failedRunOf(rollout)) },
     precondition: (latest) => {
       if (failureOf(context, latest, project)?.revision.createRevision !== createRevision)
         throw new RequestError('stale-plan', `revision ${number} no longer fails`);
     },
   };
-  const isNew = (unit: string): boolean =>
-    (snapshot.units.get(unit)?.createRevision ?? Infinity) > createRevision;
-  const applied = {
-    fileOf: (name: string) => snapshot.files.get(units.get(name)?.hash ?? ''),
-    created: new Set([...units.keys()].filter(isNew)),
-  };
-  const planned = await planAtomicUndo(applied, rollout, (request) =>
-    planProject(writer, project, request),
-  );
-  if ('refusal' in planned) return planned.refusal;
-  const stored = await applyProject(writer, project, { ...planned.request, plan: planned.plan.id });
+  const request = { undo: 0, base: number, isByLeader: true } as const;
+  const plan = await planProject(writer, project, request);
+  const fileOf = (name: string) => snapshot.files.get(units.get(name)?.hash ?? '');
+  const refusal = atomicUndoRefusal({ fileOf }, plan.changes) ?? plan.refusals[0];
+  if (refusal !== undefined) return refusal;
+  if (!plan.hasChanges) return 'the last completed revision has the same units';
+  const stored = await applyProject(writer, project, { ...request, plan: plan.id });
   const { warnings } = stored;
   context.log.info({ project, ...writer.undoes, warnings }, 'a failed revision is rolled back');
   return null;
+}
+
+/** The undo replaces the rollout that names the run, whose log people still want to see. */
+function failedRunOf({ units, stuckAt }: RolloutBody) {
+  const { unit, failure } = units.find((each) => each.unit === stuckAt?.unit) ?? {};
+  if (unit === undefined || failure?.invocationId == null) return null;
+  return { run: { unit, machine: failure.machine, invocationId: failure.invocationId } };
 }

@@ -1,3 +1,4 @@
+import { shortList } from '@muster/core/text/first-few';
 import { optionValues, tryParseUnitFile } from '@muster/core/unit-file/parser';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
 import type { RevisionDraft } from './draft.ts';
@@ -20,6 +21,17 @@ export function droppedLayerRefusals({ snapshot, due, wanted, request }: Revisio
       );
   });
   return [...new Set(refusals)];
+}
+
+/** Refuses to go without an overlay or profile of the last revision, which may be forgotten. */
+export function droppedOverlayRefusal({ last, next, request }: RevisionDraft): string | null {
+  const { units, prune, defaults } = request;
+  if (units === undefined || prune !== undefined || defaults === undefined || !next.isNeeded)
+    return null;
+  const missing = last?.overlays?.filter((name) => !defaults.overlays.includes(name)) ?? [];
+  if (missing.length === 0) return null;
+  const names = shortList(missing.map((name) => JSON.stringify(name)));
+  return `revision ${last?.number} was deployed with ${names}: name that too, or say --prune to go without it`;
 }
 
 function layersIn(text: string | undefined): readonly string[] {

@@ -19,7 +19,10 @@ import { hashUnitFile, tryParseUnitFile } from '@muster/core/unit-file/parser';
 import { templateOf } from '@muster/core/unit-file/unit-name';
 import type { ProjectApplyRequest } from '@muster/protocol/bodies';
 
-type RevisionOptions = Pick<ProjectApplyRequest, 'prune' | 'adopt' | 'reset' | 'forgetRuns'>;
+interface RevisionOptions extends Pick<ProjectApplyRequest, 'adopt' | 'reset' | 'forgetRuns'> {
+  /** Returns those of the dropped units that are destroyed. */
+  readonly prune: (dropped: readonly string[]) => readonly string[];
+}
 
 /** The facts that a revision is decided from. */
 interface Basis extends RevisionOptions {
@@ -247,8 +250,9 @@ function droppedUnits(basis: Basis, recounted: ReadonlySet<string>): Map<string,
   const generated = [...(names.length === 0 ? [] : wanted.keys())]
     .filter((name) => name.endsWith('.service') && backedUpDirectories(snapshot, name).length > 0)
     .flatMap((name) => Object.values(backupUnitsOf(name)));
+  const pruned = new Set([...prune(names), ...generated]);
   const isRemoved = (name: string): boolean =>
-    prune === true || generated.includes(name) || isSurplusReplica(basis, wanted, name);
+    pruned.has(name) || isSurplusReplica(basis, wanted, name);
   return new Map(names.sort().map((name) => [name, isRemoved(name) ? 'last' : 'never']));
 }
 

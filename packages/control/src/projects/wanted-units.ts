@@ -30,11 +30,20 @@ export interface WantedProjectContent extends Pick<ProjectRevision, 'subject' | 
   /** The normalised file of each unit, by hash. */
   readonly files: ReadonlyMap<string, string>;
   readonly commit?: string;
+  /** The stored revision whose units these are. Absent for those of a directory. */
+  readonly earlier?: ProjectRevision;
   /** The secrets of `GenerateSecret=`, including those that are set. */
   readonly secrets?: readonly PlannedSecret[];
   /** The units without the additions of `implied-units.ts`, as 0.6.0 has stored them. */
   readonly withoutImplied?: WantedProjectContent;
 }
+
+export type RevisionRequest = ProjectApplyRequest & {
+  /** With `undo`: that revision has failed, and is deployed again with the options that it had. */
+  readonly isRedo?: true;
+  /** With `undo`: the leader asks, whose undo removes the added units even without `defaults`. */
+  readonly isByLeader?: true;
+};
 
 type RequestedUnit = NonNullable<ProjectApplyRequest['units']>[number];
 
@@ -50,7 +59,7 @@ const maxSubjectLength = 200;
 export function wantedProjectContent(
   snapshot: ClusterSnapshot,
   project: Project,
-  { units, undo, destroy, forgetRuns, commit, atomic }: ProjectApplyRequest,
+  { units, undo, destroy, forgetRuns, commit, atomic, isRedo }: RevisionRequest,
   reading: Reading,
 ): WantedProjectContent {
   if ([units !== undefined, undo !== undefined, destroy === true].filter(Boolean).length !== 1) {
@@ -67,7 +76,11 @@ export function wantedProjectContent(
   if (atomic === true) throw new InvalidInputError('body can have atomic only with units');
   if (project.revision === 0) throw noSuchProjectError(snapshot, project.name);
   if (undo === undefined) return { units: new Map(), files: new Map() };
-  const content = restored(snapshot, earlierRevision(snapshot, project, undo));
+  const revision = earlierRevision(snapshot, project, undo);
+  const content = {
+    ...restored(snapshot, revision),
+    ...(!isRedo && { restores: revision.number }),
+  };
   const earlier = { ...content, secrets: planGeneratedSecrets(snapshot, content, reading.limits) };
   if (reading.limits === null) return earlier;
   // Check the old files again, because the limits, and so the sandbox, may have changed since.
@@ -219,7 +232,10 @@ function problemsOf(
   return [...problems, unitRefusal(name, 'template', reason)];
 }
 
-/** @param number - 0 selects the last completed revision before the current one */
+/**
+ * @param number - 0 selects the last completed revision before the current one. After the leader's
+ *   undo, that is the one which it has restored, so an undo by hand changes nothing.
+ */
 function earlierRevision(
   snapshot: ClusterSnapshot,
   project: Project,
@@ -237,10 +253,8 @@ function earlierRevision(
   );
 }
 
-function restored(
-  snapshot: ClusterSnapshot,
-  { number, units, origin, subject }: ProjectRevision,
-): WantedProjectContent {
+function restored(snapshot: ClusterSnapshot, earlier: ProjectRevision): WantedProjectContent {
+  const { number, units, origin, subject } = earlier;
   const files = new Map<string, string>();
   for (const [name, { hash }] of units) {
     const text = snapshot.files.get(hash);
@@ -253,7 +267,7 @@ function restored(
   return {
     units,
     files,
-    restores: number,
+    earlier,
     ...(origin.commit === undefined ? {} : { commit: origin.commit }),
     ...(subject === undefined ? {} : { subject }),
   };

@@ -116,10 +116,22 @@ export interface ProjectRevision extends RevisionContent {
   readonly subject?: string;
   /** For an undo: the revision whose units it brings back. */
   readonly restores?: number;
-  /** It comes from `apply --atomic`, so the leader undoes it if a unit fails. */
+  /** The overlays and Compose profiles that it was read with. Absent if they are not known. */
+  readonly overlays?: readonly string[];
+  /** The leader undoes it if a unit fails. */
   readonly isAtomic?: true;
-  /** For an undo by the leader: the revision that has failed, and how. */
-  readonly undoes?: { readonly number: number; readonly why: string };
+  /** Nobody has asked for `isAtomic`, so a failure that a repair by hand can end is not undone. */
+  readonly isAtomicByDefault?: true;
+  /** For an undo by the leader: the revision that has failed, how, and the run with the log. */
+  readonly undoes?: {
+    readonly number: number;
+    readonly why: string;
+    readonly run?: {
+      readonly unit: string;
+      readonly machine: string;
+      readonly invocationId: string;
+    };
+  };
   /** The new units that cannot be placed until units with the removal `first` are destroyed. */
   readonly needRoom: readonly string[];
   /** The order in which old units make room. Read it with `handoversOf`. */

@@ -1,9 +1,4 @@
-import {
-  atomicUndoRefusal,
-  hasFailedUnit,
-  planAtomicUndo,
-  reversedChanges,
-} from './atomic-undo.ts';
+import { atomicUndoRefusal, hasFailedUnit, reversedChanges } from './atomic-undo.ts';
 
 type Change = Parameters<typeof atomicUndoRefusal>[1][number];
 
@@ -15,71 +10,53 @@ const restarted: Change = {
   isRestarted: true,
   options: [{ name: 'ExecStart', needsRestart: true }],
 };
-const dropped = (unit: string): Change => ({ ...restarted, unit, action: 'destroy', options: [] });
 
-/** The revision has created web@2. */
 const revisionOf = (lines: string) => ({
   fileOf: (name: string) =>
     name === 'web@.service' ? `[Service]\nExecStart=/a\n${lines}\n` : undefined,
-  created: new Set(['web@2.service']),
 });
 
-/** @param changes - those of an undo with `prune` */
-function undo(lines: string, changes: readonly Change[], more = {}, completed = [1]) {
-  return planAtomicUndo(revisionOf(lines), { number: 2, completed }, async ({ prune }) => ({
-    hasChanges: true,
-    refusals: [],
-    changes: changes.filter(({ action }) => prune === true || action !== 'destroy'),
-    ...more,
-  }));
+function refusalOf(lines: string, change: Partial<Change> = {}): string | null {
+  return atomicUndoRefusal(revisionOf(lines), [{ ...restarted, ...change }]);
 }
-
-test.each([
-  ['', 'web@2.service', { prune: true, most: 1 }],
-  ['', 'older.service', {}],
-  ['[X-Fleet]\nSticky=yes', 'web@2.service', {}],
-])('with %j, an undo that could destroy %s has %j', async (lines, unit, more) => {
-  expect(await undo(lines, [dropped(unit)])).toHaveProperty('request', {
-    undo: 0,
-    base: 2,
-    ...more,
-  });
-});
 
 test.each(['Rollback=no', 'Sticky=yes', 'OnPartition=stop'])(
   'a unit with %s prevents the undo only if it has the new version',
-  async (line) => {
+  (line) => {
     const lines = `[X-Fleet]\n${line}`;
-    expect(await undo(lines, [restarted])).toEqual({
-      refusal: `${line} does not allow downgrading web@1.service`,
-    });
-    expect(await undo(lines, [{ ...restarted, options: [] }])).toHaveProperty('request');
+    expect(refusalOf(lines)).toBe(`${line} does not allow downgrading web@1.service`);
+    expect(refusalOf(lines, { options: [] })).toBeNull();
   },
 );
 
-test.each(['', '[X-Fleet]\nSticky=yes\nRollback=yes'])('%j allows it', async (lines) => {
-  expect(await undo(lines, [restarted])).toHaveProperty('request');
+test.each(['', '[X-Fleet]\nSticky=yes\nRollback=yes'])('%j allows it', (lines) => {
+  expect(refusalOf(lines)).toBeNull();
 });
 
-test('an undo needs a completed revision that differs, and that the API accepts', async () => {
-  expect(await undo('', [], {}, [])).toEqual({ refusal: 'there is no completed revision' });
-  expect(await undo('', [], { refusals: ['no'] })).toEqual({ refusal: 'no' });
-  expect(await undo('', [], { hasChanges: false })).toHaveProperty('refusal');
+test('an added unit prevents the undo only with Rollback=no', () => {
+  const removed = { action: 'destroy', to: null, options: [] };
+  expect(refusalOf('[X-Fleet]\nRollback=no', removed)).toBe(
+    'Rollback=no does not allow going back to before web@1.service',
+  );
+  expect(refusalOf('[X-Fleet]\nSticky=yes', removed)).toBeNull();
 });
 
-test.each<[Partial<Change>, string]>([
-  [{}, 'refusal'],
-  [{ from: 'loaded', isRestarted: false }, 'refusal'],
-  [{ to: 'loaded', isRestarted: false }, 'request'],
-  [{ isRestarted: false }, 'request'],
-])('a job prevents the undo only if it would run again: %j gives a %s', async (change, key) => {
-  expect(await undo('Type=oneshot', [{ ...restarted, ...change }])).toHaveProperty(key);
+test('the rename of a unit with data is not taken back', () => {
+  const created = { action: 'create', from: null, options: [], inheritsFrom: ['db.service'] };
+  expect(refusalOf('', created)).toMatch(/rename of web@1.service/);
 });
 
-test('a unit that the apply did not include is not downgraded', async () => {
-  expect(await undo('', [{ ...restarted, unit: 'db.service' }])).toEqual({
-    refusal: expect.stringContaining('downgrade db.service'),
-  });
+test.each<[Partial<Change>, boolean]>([
+  [{}, true],
+  [{ from: 'loaded', isRestarted: false }, true],
+  [{ to: 'loaded', isRestarted: false }, false],
+  [{ isRestarted: false }, false],
+])('a job prevents the undo only if it would run again: %j gives %s', (change, isRefused) => {
+  expect(refusalOf('Type=oneshot', change) !== null).toBe(isRefused);
+});
+
+test('a unit that the apply did not include is not downgraded', () => {
+  expect(refusalOf('', { unit: 'db.service' })).toContain('downgrade db.service');
 });
 
 test.each([

@@ -4,14 +4,12 @@ import { unitFactsOf } from '../unit-facts/unit-facts.ts';
 import type { UnitFacts } from '../unit-facts/unit-facts.ts';
 import { templateOf } from '../unit-file/unit-name.ts';
 
-// The rules of `apply --atomic`. The leader and musterctl both pass in the bodies of the API.
+// The rules of the automatic rollback. The leader and musterctl both pass in the bodies of the API.
 
 /** How long a rollout must stay stuck, because a unit about to restart briefly looks stuck. */
 export const stuckRolloutMs = 2000;
 
 interface Rollout {
-  readonly number: number;
-  readonly completed: readonly number[];
   readonly stuckAt?: { readonly unit: string | null };
   readonly units: readonly { unit: string; state: string; failure?: object }[];
 }
@@ -22,54 +20,35 @@ interface UnitChange {
   readonly from: DesiredState | null;
   readonly to: DesiredState | null;
   readonly isRestarted: boolean;
+  readonly inheritsFrom?: readonly string[];
   readonly options: readonly { readonly name: string; readonly needsRestart: boolean }[];
 }
 
-interface Plan {
-  readonly hasChanges: boolean;
-  readonly changes: readonly UnitChange[];
-  readonly refusals: readonly string[];
-}
-
-type UndoRequest = { undo: number; base: number; prune?: boolean; most?: number };
-
-/** The revision of an `apply --atomic`. */
+/** The revision that is to be undone. */
 export interface AtomicRevision {
   /** Returns the file that the revision has under exactly this name. */
   readonly fileOf: (name: string) => string | undefined;
-  /** The units that did not exist before it. */
-  readonly created: ReadonlySet<string>;
   readonly listNames?: (names: readonly string[]) => string;
 }
 
 /** Whether a rollout is stuck at a unit that failed or cannot run. Otherwise it only waits. */
-export function hasFailedUnit({ stuckAt, units }: Pick<Rollout, 'stuckAt' | 'units'>): boolean {
+export function hasFailedUnit({ stuckAt, units }: Rollout): boolean {
   const { state, failure } = units.find(({ unit }) => unit === stuckAt?.unit) ?? {};
   return state === 'failed' || state === 'blocked' || failure !== undefined;
 }
 
-/**
- * Plans the undo of a failed revision, or refuses it if it could harm data. It prunes only if that
- * destroys nothing but units that the revision has created.
- */
-export async function planAtomicUndo<P extends Plan>(
-  revision: AtomicRevision,
-  { number, completed }: Pick<Rollout, 'number' | 'completed'>,
-  planOf: (request: UndoRequest) => Promise<P>,
-): Promise<{ refusal: string } | { request: UndoRequest; plan: P }> {
-  if (completed.length === 0) return { refusal: 'there is no completed revision' };
-  const plain = { undo: 0, base: number };
-  const pruning = { ...plain, prune: true, most: revision.created.size };
-  const pruned = await planOf(pruning);
-  const mayPrune = pruned.changes
-    .filter(({ action }) => action === 'destroy')
-    .every(({ unit }) => revision.created.has(unit) && !rollbackBlocker(revision, unit));
-  const plan = mayPrune ? pruned : await planOf(plain);
-  const refusal =
-    atomicUndoRefusal(revision, plan.changes) ??
-    plan.refusals[0] ??
-    (plan.hasChanges ? null : 'the last completed revision has the same units');
-  return refusal === null ? { request: mayPrune ? pruning : plain, plan } : { refusal };
+/** Whether the leader is about to undo a rollout, unless it finds that this could harm data. */
+export function isUndoDue(rollout: {
+  readonly state: string;
+  readonly isAtomic?: true;
+  readonly notUndone?: string;
+}): boolean {
+  return rollout.state === 'stuck' && rollout.isAtomic === true && rollout.notUndone === undefined;
+}
+
+/** Every command says this while a rollback is under way. */
+export function rollingBackPhrase(subject: string): string {
+  return `${subject} has failed, and is being rolled back`;
 }
 
 /** Returns the changes that would take back those of an apply, as far as a refusal depends on it. */
@@ -89,9 +68,20 @@ export function atomicUndoRefusal(
   revision: AtomicRevision,
   changes: readonly UnitChange[],
 ): string | null {
+  const list = (some: readonly UnitChange[]): string =>
+    (revision.listNames ?? shortList)([...new Set(some.map(({ unit }) => unit))]);
+  const renamed = list(changes.filter(({ inheritsFrom = [] }) => inheritsFrom.length > 0));
+  if (renamed !== '') return `it would take back the rename of ${renamed}, which has data`;
+  // An added unit, such as the first migration, has no file to go back to.
+  const added = list(
+    changes.filter(
+      ({ unit, action, to }) =>
+        (to === null || action === 'leave') && rollbackBlocker(revision, unit) === 'Rollback=no',
+    ),
+  );
+  if (added !== '') return `Rollback=no does not allow going back to before ${added}`;
   const changed = changes.filter(({ options }) => options.some((each) => each.needsRestart));
-  const namesOf = (test: (change: UnitChange) => boolean): string =>
-    (revision.listNames ?? shortList)([...new Set(changed.filter(test).map(({ unit }) => unit))]);
+  const namesOf = (test: (change: UnitChange) => boolean): string => list(changed.filter(test));
   const unknown = namesOf(({ unit, action }) => action !== 'create' && !factsOf(revision, unit));
   if (unknown !== '') return `it would downgrade ${unknown}, which this apply did not include`;
   const option = changed.map(({ unit }) => rollbackBlocker(revision, unit)).find(Boolean);

@@ -93,3 +93,13 @@ export const incrementalListQuery = Type.Object({
     'The `revision` of an earlier response. Only changes are sent, if musterd still knows them.',
   ),
 });
+
+/** These are no fields of the body, because the previous release refuses a field that it lacks. */
+export const projectApplyQuery = Type.Object({
+  defaults: switchParameter(
+    '`true`: without `prune` and `atomic`, the request prunes and rolls back as `musterctl apply` does by default.',
+  ),
+  overlays: optionalString(
+    'With `defaults`: the names of the overlays and profiles of `units`, separated by `/`.',
+  ),
+});

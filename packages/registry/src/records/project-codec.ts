@@ -70,8 +70,8 @@ export function encodeProjectRevision(
   revision: Omit<ProjectRevision, 'createRevision'>,
   nonce: string,
 ): string {
-  const { origin, subject, restores, isAtomic, undoes, needRoom, handovers, forgetsRuns } =
-    revision;
+  const { origin, subject, restores, overlays, needRoom, handovers, forgetsRuns } = revision;
+  const { isAtomic, isAtomicByDefault, undoes } = revision;
   const units = objectOf(revision.units, ({ desiredState, ...rest }) =>
     desiredState === 'launched' ? rest : { ...rest, desiredState },
   );
@@ -82,7 +82,9 @@ export function encodeProjectRevision(
     origin,
     subject,
     restores,
+    overlays,
     isAtomic,
+    isAtomicByDefault,
     undoes,
     units,
     dropped,
@@ -105,10 +107,16 @@ export function parseProjectRevision(
     origin: field.readOrigin(f.object('origin')),
     ...f.optionalTexts('subject'),
     ...f.optionalCounts('restores'),
-    ...f.marks('isAtomic'),
+    ...f.optionalLists('overlays'),
+    ...f.marks('isAtomic', 'isAtomicByDefault'),
     ...f.optionalPart('undoes', (each) => ({
       number: each.count('number'),
       why: each.text('why'),
+      ...each.optionalPart('run', (run) => ({
+        unit: run.text('unit'),
+        machine: run.text('machine'),
+        invocationId: run.text('invocationId'),
+      })),
     })),
     units: f.map('units', readUnit),
     dropped: f.map('dropped', (each) => each.oneOf('removal', removalPolicies)),

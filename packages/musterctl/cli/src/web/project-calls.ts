@@ -18,6 +18,8 @@ import { httpError } from './guards.ts';
 
 /** How many of its latest lines each machine contributes to the log of a project. */
 const journalLinesPerMachine = 300;
+/** A rollback on the page removes the same units as `rollout undo`. */
+const defaults = { overlays: [] };
 
 /** Returns the response to a read about a project, or null if there is no such call. */
 export function readAboutProject(client: ApiClient, path: string, query: URLSearchParams) {
@@ -29,7 +31,7 @@ export function readAboutProject(client: ApiClient, path: string, query: URLSear
 }
 
 async function readUndoPlan(client: ApiClient, project: string, undo: number) {
-  const body = await client.planProject(project, { undo });
+  const body = await client.planProject(project, { undo, defaults });
   const sources = { local: new Map(), cluster: client };
   const plan = await withFileChanges(addFileLocations(body, nullLineMapper), {}, sources);
   const style = { machineOf: await hostNamer(client), hasColour: false, isFull: false };
@@ -48,7 +50,7 @@ export function undoProject(client: ApiClient, query: URLSearchParams, body: unk
   const { undo, base, plan } = asPlainObject(body);
   if (typeof undo !== 'number' || typeof base !== 'number' || typeof plan !== 'string')
     throw httpError(403, 'the page can only roll back to a stored revision; use musterctl');
-  return client.applyProject(projectIn(query), { undo, base, plan });
+  return client.applyProject(projectIn(query), { undo, base, plan, defaults });
 }
 
 async function readFailureLog(client: ApiClient, project: string) {

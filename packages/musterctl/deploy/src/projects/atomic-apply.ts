@@ -1,11 +1,7 @@
 import type { ApiClient } from '@muster/client/client';
-import {
-  atomicUndoRefusal,
-  planAtomicUndo,
-  reversedChanges,
-} from '@muster/core/projects/atomic-undo';
+import { atomicUndoRefusal, reversedChanges } from '@muster/core/projects/atomic-undo';
 import type { AtomicRevision } from '@muster/core/projects/atomic-undo';
-import type { ProjectApplyRequest, RolloutBody } from '@muster/protocol/bodies';
+import type { ProjectApplyRequest } from '@muster/protocol/bodies';
 import { shortNameList } from '@muster/cli-base/output/fold-names';
 import type { PlanWithLocations } from './located-plan.ts';
 
@@ -16,13 +12,9 @@ interface AtomicApply {
   readonly plan: Pick<PlanWithLocations, 'changes'>;
 }
 
-function revisionOf({ request: { units = [] }, plan: { changes } }: AtomicApply): AtomicRevision {
+function revisionOf({ request: { units = [] } }: AtomicApply): AtomicRevision {
   const files = new Map(units.map(({ name, file }) => [name, file]));
-  return {
-    fileOf: (name) => files.get(name),
-    created: new Set(changes.filter(({ action }) => action === 'create').map(({ unit }) => unit)),
-    listNames: shortNameList,
-  };
+  return { fileOf: (name) => files.get(name), listNames: shortNameList };
 }
 
 /** Says why the undo would be refused once the whole plan is carried out, or returns null. */
@@ -41,18 +33,10 @@ export async function foreseeUndoRefusal(
   return atomicUndoRefusal(revision, changes);
 }
 
-/** Returns the request with which the leader would undo the apply, or null if it would refuse. */
-export async function undoRequestOf(apply: AtomicApply, rollout: RolloutBody) {
-  const { client, project } = apply;
-  const planned = await planAtomicUndo(revisionOf(apply), rollout, (request) =>
-    client.planProject(project, request),
-  );
-  return 'refusal' in planned ? null : planned.request;
-}
-
 /** Returns the units that the apply has created, and that the undo to `restores` has left. */
 export async function unitsLeftByUndo(apply: AtomicApply, restores: number): Promise<string[]> {
-  const { created } = revisionOf(apply);
+  const added = apply.plan.changes.filter(({ action }) => action === 'create');
+  const created = new Set(added.map(({ unit }) => unit));
   if (created.size === 0) return [];
   const { changes } = await apply.client.planProject(apply.project, { undo: restores });
   const left = changes.filter(({ unit, action }) => action === 'leave' && created.has(unit));

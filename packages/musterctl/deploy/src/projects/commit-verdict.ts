@@ -1,3 +1,4 @@
+import { isUndoDue, rollingBackPhrase } from '@muster/core/projects/atomic-undo';
 import type { AttemptBody, ProjectsBody } from '@muster/protocol/bodies';
 
 export type ProjectSummary = ProjectsBody['projects'][number];
@@ -74,8 +75,19 @@ function judgeAttempt(
     };
   const notDeployed = `${name} is not deployed: ${why ?? phase}`;
   const seeStatus = `see "musterctl status ${project}"`;
-  if (reason === 'rollout')
-    return { result: 'stuck', text: `${notDeployed}${detail}; ${seeStatus}` };
+  if (reason === 'rollout' && summary !== undefined && isUndoDue(summary))
+    return { result: 'pending', text: `${name} has failed, and a rollback is next${detail}` };
+  if (reason === 'rollout') {
+    const stays = summary?.notUndone ? `; it is not rolled back: ${summary.notUndone}` : '';
+    return { result: 'stuck', text: `${notDeployed}${detail}${stays}; ${seeStatus}` };
+  }
+  if (reason === 'rolled-back' && summary?.undoes !== undefined && summary.state !== 'done') {
+    if (summary.state === 'rolling') return { result: 'pending', text: rollingBackPhrase(name) };
+    return {
+      result: 'stuck',
+      text: `${name} has failed, and its rollback is stuck${detail}; ${seeStatus}`,
+    };
+  }
   if (phase !== 'deployed') return { result: 'failed', text: `${notDeployed}; ${seeStatus}` };
 
   // The revision with the commit's units was completed once, but another may have followed.

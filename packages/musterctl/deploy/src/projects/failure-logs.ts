@@ -1,4 +1,5 @@
 import type { ApiClient } from '@muster/client/client';
+import { isUndoDue } from '@muster/core/projects/atomic-undo';
 import { escapeControls } from '@muster/core/text/printable';
 import type { RolloutBody } from '@muster/protocol/bodies';
 import { shortNameList } from '@muster/cli-base/output/fold-names';
@@ -52,7 +53,7 @@ export class FailureLogCache {
   /** Formats the failures that have journal lines or a rollback result to show. */
   async report(rollout: RolloutBody, machineOf: (id: string) => string): Promise<string[]> {
     await this.fetch(rollout);
-    return rollout.units.flatMap((row) => {
+    const ofUnits = rollout.units.flatMap((row) => {
       const { unit, reason, failure } = row;
       const rollback = rollbackLine(row);
       const more = indentLogLines(this.linesOf(failure));
@@ -64,6 +65,18 @@ export class FailureLogCache {
         ...more,
       ];
     });
+    return [...(await this.#reportUndone(rollout, machineOf)), ...ofUnits];
+  }
+
+  async #reportUndone(
+    { undoes }: RolloutBody,
+    machineOf: (id: string) => string,
+  ): Promise<string[]> {
+    if (undoes?.run === undefined) return [];
+    const { unit, machine } = undoes.run;
+    const lines = indentLogLines(await fetchInvocationLog(this.#client, undoes.run));
+    const heading = `Unit ${unit} failed on ${machineOf(machine)} in revision ${undoes.number}:`;
+    return lines.length === 0 ? [] : [escapeControls(heading), ...lines];
   }
 }
 
@@ -125,12 +138,13 @@ export function stuckRolloutMessage(
       : say(waiting, 'stays as it was', 'stay as they were')),
     ...say(isFirst ? [] : updated, 'has the new revision', 'have the new revision'),
   ];
+  const state = [parts.join('; '), ...whyItStays(rollout)].join('. ');
   if (stuckAt?.isDuringReboot === true)
-    return `${parts.join('; ')}. A machine is being rebooted. If the unit can run there, the rollout goes on by itself afterwards: see \`${programName} rollout ${project}\``;
+    return `${state}. A machine is being rebooted. If the unit can run there, the rollout goes on by itself afterwards: see \`${programName} rollout ${project}\``;
   const undo = `${programName} rollout undo${needsPrune ? ' --prune' : ''} ${project}`;
   if (failure?.isOnce === true) {
     const back = isFirst ? '' : `. To go back: ${undo}`;
-    return `${parts.join('; ')}. Apply a corrected version of the job, or restart it if the cause was a variable or the data${back}`;
+    return `${state}. Apply a corrected version of the job, or restart it if the cause was a variable or the data${back}`;
   }
   const remedy = isFirst ? 'Correct it, and apply again' : `Correct it, or: ${undo}`;
   // Suggest `rollout retry`, except for a failed instance on the new file: a restart clears that.
@@ -139,5 +153,12 @@ export function stuckRolloutMessage(
   const retry = needsRetry
     ? `. If the file is not to blame: ${programName} rollout retry ${project}`
     : '';
-  return `${parts.join('; ')}. ${remedy}${retry}`;
+  return `${state}. ${remedy}${retry}`;
+}
+
+function whyItStays(rollout: RolloutBody): string[] {
+  if (isUndoDue(rollout)) return ['The leader has yet to roll it back'];
+  const { notUndone, completed } = rollout;
+  if (notUndone === undefined || completed.length === 0) return [];
+  return [`The revision is not rolled back: ${notUndone}`];
 }

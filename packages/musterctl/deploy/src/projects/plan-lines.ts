@@ -84,7 +84,7 @@ export function planWarningLines(plan: Pick<PlanWithLocations, 'changes' | 'warn
   const [check, none] = isCompose
     ? ['"Check: /up" or "Check: tcp" in x-muster', '"Check: none"']
     : ['Check=/up or Check=tcp in [X-Fleet]', 'Check=none'];
-  const advice = `with ${check}, a restart drops no request and a bad version is rolled back; ${none} hides this note`;
+  const advice = `with ${check}, a restart drops no request, and a version that runs but does not work is rolled back; ${none} hides this note`;
   const names = shortNameList(unchecked.map(({ unit }) => unit));
   return [...warnings, escapeControls(`note: ${names}: ${advice}`)];
 }

@@ -1,4 +1,4 @@
-import { dirname } from 'node:path';
+import { basename, dirname, resolve } from 'node:path';
 import { maxProjectUnits } from '@muster/core/model/project';
 import { dockerfileSourceOf } from '@muster/core/quadlet/images';
 import { templateOf } from '@muster/core/unit-file/unit-name';
@@ -89,6 +89,8 @@ type Deployment = SelectedDeployment &
     readonly dockerfileFolders?: readonly string[];
     /** The names that Compose files have looked up in musterctl's environment. */
     readonly composeVariables?: readonly string[];
+    /** The names of the overlays and of the active Compose profiles. */
+    readonly overlays?: readonly string[];
     /** Says where the units have not followed their application. These are printed already. */
     readonly warnings?: readonly string[];
   };
@@ -120,7 +122,7 @@ export async function readDeployment(
       paths,
     });
     const units = await pinQuadletImages(context, deployment, options);
-    return { ...deployment, ...source, warnings, units };
+    return { ...deployment, ...source, warnings, units, overlays: overlayNames(paths.slice(1)) };
   }
   // A Compose file could read this process's variables, and have them quoted in an error.
   if (source.origin?.isUntrusted === true)
@@ -132,6 +134,7 @@ export async function readDeployment(
   const { prepareComposeDeployment } = await import('@muster/artifacts/compose/prepare-deployment');
   const buildMode = source.origin === undefined ? 'build' : 'refuse';
   const { environment } = context;
+  let profiles: readonly string[] = [];
   const read = (facts: ComposeClusterFacts) => {
     const directory = readComposeDirectory(layers, {
       ...options,
@@ -140,9 +143,17 @@ export async function readDeployment(
       environment,
       buildMode,
     });
+    profiles = [...directory.translation.project.profiles];
     return { directory, selected: selectDeployment(directory, options, paths, tree) };
   };
-  return prepareComposeDeployment(context, read, { ...options, ...source });
+  const prepared = await prepareComposeDeployment(context, read, { ...options, ...source });
+  const files = overlayNames([...(layers[0]?.files.slice(1) ?? []), ...paths.slice(1)]);
+  return { ...prepared, overlays: [...files, ...profiles.map((name) => `--profile ${name}`)] };
+}
+
+/** An overlay is known by its last component, which is the same in every checkout and in a sync. */
+function overlayNames(paths: readonly string[]): string[] {
+  return paths.map((path) => basename(resolve(path)));
 }
 
 /** Adds what machines have to build, and the images that this computer builds. */
@@ -180,7 +191,7 @@ export async function buildDesiredProject(
   options: PlanOptions,
   reading: Omit<FileSourceOptions, 'isProject'>,
 ): Promise<DesiredProject> {
-  const flags = { ...projectRequestFlags(options), ...(commit && { commit }) };
+  const flags = { ...projectRequestFlags(options, directory.overlays), ...(commit && { commit }) };
   const { project, units, origin, builtImages } = directory;
   if (project === null) {
     throw new UsageError(

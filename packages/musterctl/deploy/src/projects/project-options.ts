@@ -1,6 +1,7 @@
 import type { EnvironmentOptions } from '@muster/project-files/environments/environment';
 import type { Command } from 'commander';
 import type { ProjectApplyRequest } from '@muster/protocol/bodies';
+import { pickDefined } from '@muster/protocol/schemas/transition';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { parseCount, parseProjectName } from '@muster/cli-base/args/option-values';
 import { withEnvironmentOptions } from '@muster/artifacts/environments/environment-options';
@@ -11,6 +12,7 @@ import type { OutputOptions } from '@muster/cli-base/output/print-data';
 import type { WaitOptions } from '@muster/cli-base/progress/poll-operation';
 
 export interface PlanOptions extends OutputOptions, EnvironmentOptions {
+  /** If absent, the units without data that the last revision had are destroyed. */
   readonly prune?: boolean;
   readonly most?: number;
   readonly reset?: boolean;
@@ -25,7 +27,7 @@ export interface PlanOptions extends OutputOptions, EnvironmentOptions {
   readonly writeUnits?: boolean;
   /** If false, the plan shows neither option values nor file diffs. */
   readonly diff?: boolean;
-  /** Whether a revision in which a unit fails is undone. */
+  /** If absent, a failed revision is undone, except where a repair by hand lets it go on. */
   readonly atomic?: boolean;
 }
 
@@ -47,14 +49,21 @@ export function withDirectoryArguments(command: Command): Command {
 
 export function withPlanOptions(command: Command): Command {
   return command
-    .option('--prune', 'destroy units of the project that are no longer wanted')
-    .option('--most <n>', 'let --prune destroy n units (default: half of all, or 2)', parseCount)
+    .option('--prune', 'also destroy unwanted units with data, or that were left earlier')
+    .option('--no-prune', 'keep the units that are no longer wanted')
+    .option('--most <n>', 'allow destroying n units (default: half of all, or 2)', parseCount)
     .option('--adopt', 'take over units that belong to no project, or to another one')
     .option('--reset', 'also revert what was changed by hand')
     .option('--force', 'accept likely mistakes, such as a misspelt option')
     .option('-l, --full', 'show each unit of the plan, and whole values')
     .option('--no-diff', 'show no values of options and no lines of files, as for a public log')
     .addOption(textFormatOption());
+}
+
+export function withAtomicOptions(command: Command): Command {
+  return command
+    .option('--atomic', 'also roll back after a failed job, an unset secret or a lack of room')
+    .option('--no-atomic', 'leave a failed revision in place');
 }
 
 export function withApplyOptions(command: Command): Command {
@@ -64,9 +73,18 @@ export function withApplyOptions(command: Command): Command {
     .option('--no-block', 'do not wait for the rollout');
 }
 
-/** Returns the part of a request that the options stand for. @throws {UsageError} */
-export function projectRequestFlags(options: PlanOptions): ProjectApplyRequest {
-  const { prune = false, adopt = false, reset = false, force, most } = options;
-  if (most !== undefined && !prune) throw new UsageError('--most has an effect with --prune only');
-  return { prune, adopt, reset, ...(force && { force }), ...(most === undefined ? {} : { most }) };
+/**
+ * Returns the part of a request that the options stand for.
+ * @param overlays - the names of the overlays and profiles that the units are read with
+ * @throws {UsageError}
+ */
+export function projectRequestFlags(
+  options: PlanOptions,
+  overlays: readonly string[] = [],
+): ProjectApplyRequest {
+  const { prune, adopt = false, reset = false, force, most } = options;
+  if (most !== undefined && prune === false)
+    throw new UsageError('--most has no effect with --no-prune');
+  const given = pickDefined(options, ['prune', 'most', 'atomic']);
+  return { ...given, adopt, reset, ...(force && { force }), defaults: { overlays } };
 }

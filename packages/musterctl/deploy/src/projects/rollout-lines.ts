@@ -1,3 +1,4 @@
+import { isUndoDue } from '@muster/core/projects/atomic-undo';
 import { describeFollowedSource } from '@muster/core/status/follow-phrase';
 import { escapeControls } from '@muster/core/text/printable';
 import type {
@@ -106,7 +107,7 @@ export function rolloutLines(
 /** Formats the revision of a project, who applied it, and how far its rollout is. */
 export function rolloutSummaryLines(rollout: RolloutBody, now: number): string[] {
   const { by, at } = rollout.origin;
-  const { undoes, notUndone, isAtomic, follows } = rollout;
+  const { undoes, notUndone, follows } = rollout;
   return [
     revisionHeading(rollout),
     `  Applied: by ${escapeControls(by)}${at === undefined ? '' : `, ${ageText(at, now)} ago`}`,
@@ -117,7 +118,6 @@ export function rolloutSummaryLines(rollout: RolloutBody, now: number): string[]
         )
       : []),
     ...attemptLines(rollout.attempt),
-    ...(isAtomic === true ? ['  Atomic: the leader rolls it back if a unit fails'] : []),
     ...(undoes
       ? [labelAndEscape(`  Rolls back: revision ${undoes.number}, which has failed: ${undoes.why}`)]
       : []),
@@ -146,9 +146,10 @@ export function machineNameOrCount(
   return ids.length === 1 ? machineOf(ids[0]) : `${ids.length} machines`;
 }
 
-function stateText({ state, why }: Summary): string {
+function stateText(summary: Summary): string {
+  const { state, why } = summary;
   if (why === null) return state;
-  return `${state}: ${labelAndEscape(why)}`;
+  return `${isUndoDue(summary) ? 'failed, a rollback is next' : state}: ${labelAndEscape(why)}`;
 }
 
 function stateCell(state: string, text = state): TableCell {

@@ -51,6 +51,10 @@ export class RolloutProgressPrinter {
     this.#changes = new Map(plan.changes.map((change) => [change.unit, change]));
   }
 
+  get hasShownFailure(): boolean {
+    return this.#printed.values().some((state) => state === 'failed');
+  }
+
   /** Prefetches the journal lines that `show` prints for the failures in this response. */
   prepare(rollout: RolloutBody): Promise<void> {
     return this.#runs.fetch(rollout);

@@ -1,7 +1,7 @@
 import { nullOnErrorCode } from '@muster/client/api-error';
 import type { ApiClient } from '@muster/client/client';
 import { UnreachableError } from '@muster/client/endpoint';
-import { hasFailedUnit, stuckRolloutMs } from '@muster/core/projects/atomic-undo';
+import { hasFailedUnit, isUndoDue, stuckRolloutMs } from '@muster/core/projects/atomic-undo';
 import type { RolloutBody } from '@muster/protocol/bodies';
 import { isUnavailableError } from '@muster/cli-base/connection/api-errors';
 import { pollOperation } from '@muster/cli-base/progress/poll-operation';
@@ -102,7 +102,7 @@ function pollIntervalMs(units: number, fastestMs: number): number {
 
 /** Returns how long a rollout has to stay stuck before the wait ends. */
 function patienceMs(rollout: RolloutBody | null): number {
-  if (rollout?.isAtomic === true && hasFailedUnit(rollout)) return leaderUndoMs;
+  if (rollout !== null && isUndoDue(rollout) && hasFailedUnit(rollout)) return leaderUndoMs;
   return rollout?.units.some(({ failure }) => failure?.rollback) ? 0 : stuckRolloutMs;
 }
 

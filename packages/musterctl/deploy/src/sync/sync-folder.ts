@@ -115,7 +115,10 @@ function nameFrom(parts: readonly (string | undefined)[]): string {
 
 function syncArguments(url: string, options: NewSyncOptions): string[] {
   const flags = passedSyncFlags.flatMap(([option, flag]) =>
-    [options[option] ?? []].flat().map((value) => (value === true ? flag : `${flag}=${value}`)),
+    [options[option] ?? []].flat().map((value) => {
+      if (typeof value !== 'boolean') return `${flag}=${value}`;
+      return value ? flag : flag.replace('--', '--no-');
+    }),
   );
   return [...flags, '--', url];
 }

@@ -1,6 +1,7 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { collectRepeatedOption } from '@muster/cli-base/args/option-values';
+import { withAtomicOptions } from '../projects/project-options.ts';
 
 /** The options that `new sync` writes into its unit, each with its flag. */
 export const passedSyncFlags = [
@@ -19,7 +20,7 @@ export const passedSyncFlags = [
 
 /** Adds the options that `sync` and `new sync` share. */
 export function withSyncOptions(command: Command): Command {
-  return command
+  command
     .option(
       '--branch <name>',
       'the branch to follow (default: that of the repository)',
@@ -35,8 +36,8 @@ export function withSyncOptions(command: Command): Command {
       'the directory of the unit files (default: the top); repeat it for overlays',
       collectRepeatedOption,
     )
-    .option('--token-user <name>', 'the user name of the token (default: x-token-auth)', parseUser)
-    .option('--atomic', 'roll back the whole revision if a unit fails');
+    .option('--token-user <name>', 'the user name of the token (default: x-token-auth)', parseUser);
+  return withAtomicOptions(command);
 }
 
 /** The name goes into a git refspec, where `:` and `*` are special. */

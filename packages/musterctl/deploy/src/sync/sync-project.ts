@@ -349,12 +349,11 @@ async function apply(
   const { terminal, client, options, projects } = sync;
   const { number: base = 0, synced: before = null } =
     projects.find(({ project }) => project === change.project) ?? {};
-  const { atomic, force } = options;
-  const request = { ...change.request, base, sync: { hash, before }, ...(atomic && { atomic }) };
+  const request = { ...change.request, base, sync: { hash, before } };
   const planned = await fetchPlan(terminal, client, { ...change, request }, options);
   if (options.output === 'text') printPlan(terminal, planned, options);
   throwIfRefused(sync, planned);
-  if (!force) await assertKeepsIgnoredFiles(client, tree, change, planned.plan);
+  if (!options.force) await assertKeepsIgnoredFiles(client, tree, change, planned.plan);
   await storeSecrets(client, change);
   // Apply even without changes, so that the cluster records the hash in case of a later undo.
   const store = () => client.applyProject(change.project, request);

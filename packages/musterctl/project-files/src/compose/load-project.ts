@@ -49,6 +49,8 @@ export class ComposeProject {
   readonly top: ComposeValue;
   /** The services of the active profiles. */
   readonly services = new Map<string, ComposeValue>();
+  /** The active profiles, with those that `*` stands for. */
+  readonly profiles = new Set<string>();
   /** Whether each variable and optional env file that was asked for exists. */
   readonly inputs = new Map<string, boolean>();
   /** All variables that were looked up, also by `.env` itself. */
@@ -132,10 +134,13 @@ export class ComposeProject {
     const all = entriesOf(findings.fields(top, keys)['services']);
     if (all.size > maxServices)
       return findings.refuse(top, `it has more than ${maxServices} services: divide it`);
-    const active = given.length > 0 ? given : (this.lookup('COMPOSE_PROFILES')?.split(',') ?? []);
+    const named = given.length > 0 ? given : (this.lookup('COMPOSE_PROFILES')?.split(',') ?? []);
+    const active = named.map((each) => each.trim()).filter((each) => each !== '');
+    for (const each of active) if (each !== '*') this.profiles.add(each);
     findings.each(all, ([name, service]) => {
       const own = itemsOf(composeValueAtPath(service, 'profiles')).map(textOf);
-      if (own.length === 0 || active.some((each) => each === '*' || own.includes(each.trim())))
+      if (active.includes('*')) for (const each of own) this.profiles.add(each);
+      if (own.length === 0 || own.some((each) => this.profiles.has(each)))
         this.services.set(nameOf(service, name), service);
     });
     if (this.services.size === 0 && findings.problems.size === 0)

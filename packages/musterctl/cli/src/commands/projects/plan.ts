@@ -22,7 +22,8 @@ export function definePlanVerb(verb: Command, context: CommandContext): void {
   withPlanOptions(withDirectoryArguments(verb))
     .description('show what apply would change')
     .option('--write-units', 'write the units of a Compose project beside its file')
-    .option('--atomic', 'warn if apply --atomic could not roll back the revision')
+    .option('--atomic', 'warn if a failure of the revision could not be rolled back')
+    .option('--no-atomic', 'do not warn of that (default)')
     .option(
       '--exit-code',
       'exit with status 4 if there is something to do, or the rollout is stuck',

@@ -1,4 +1,4 @@
-import { isUndoneOnFailure } from './render-projects.ts';
+import { isUndoneOnFailure } from './rollback-status.ts';
 
 const backup = { id: 'r', fileHash: null, savedAt: 1, at: 2, server: 'm1', machines: [] };
 const project = { name: 'a', revision: 2, written: 2, unwritten: [], done: [1], modRevision: 1 };
