@@ -2,4 +2,4 @@
 # This script deploys production. It fails if the rollout fails, and is safe to repeat.
 # shellcheck disable=SC1091,SC2154
 . ci/login.sh
-musterctl --cluster "$tmp/login" apply --yes --prune --timeout 10m units
+musterctl --cluster "$tmp/login" apply --yes --timeout 10m units

@@ -88,7 +88,7 @@ export function quotaRefusals(
       const remedy =
         after[sum] > (limits[sum] ?? Infinity)
           ? `${limits.pool === undefined ? '' : 'remove a preview, '}ask for less, or have an admin raise it with "musterctl limits set"`
-          : 'old units and files count until they are gone, so first apply what frees room, with --prune';
+          : 'old units and files count until they are gone, so first apply what frees room';
       return `${limits.pool ?? limits.project} would have ${overQuotaPhrase(limits, sum, peak[sum])}: ${remedy}`;
     });
 }

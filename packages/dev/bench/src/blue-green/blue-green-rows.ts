@@ -84,7 +84,7 @@ async function measurePages({ site, outside, measure }: Bench): Promise<void> {
     await site.apply();
     site.build('bad', 3);
     await measure('Chromium: deploy that fails its check', () =>
-      observe(() => site.apply(1, '--atomic'), 'v2'),
+      observe(() => site.apply(1), 'v2'),
     );
     site.build('v3', 3);
     await measure('Chromium: deploy', async () => ({
@@ -115,7 +115,7 @@ async function measureOneInstance({ site, measure }: Bench, client: SiteClient):
   site.build('v4', 1);
   await measure('1 instance: deploy', () => observe(() => site.apply(), 'v4'));
   site.build('bad', 1);
-  await measure('1 instance: bad version', () => observe(() => site.apply(1, '--atomic'), 'v4'));
+  await measure('1 instance: bad version', () => observe(() => site.apply(1), 'v4'));
 }
 
 async function measureTenInstances({ site, measure }: Bench, client: SiteClient): Promise<void> {

@@ -81,7 +81,7 @@ describe.each(
     expect(said.includes('restart it in place')).toBe(app === files);
     await untilText(() => lab.sh(1, `uniq /srv/${name}.log`), /two/);
     expect(await lab.sh(1, `uniq /srv/${name}.log; systemctl stop visit-${name}`)).toBe('one\ntwo');
-    await expect(deploy(app, 'bad')).rejects.toThrow('is stuck at revision 3');
+    await expect(deploy(app, 'bad', '--no-atomic')).rejects.toThrow('is stuck at revision 3');
     await ctl(`rollout undo --yes ${name}`);
     expect(await get(name, '/version')).toBe('two');
     expect(await cluster.running([`${name}-db.service`])).toEqual(database);

@@ -84,7 +84,7 @@ test('a new image migrates before it serves, and its undo builds nothing [nightl
   expect(await page()).toBe('hello world|2');
 
   await sh('echo "exit 1" >serve.sh');
-  await expect(apply()).rejects.toThrow('is stuck at revision 3');
+  await expect(apply('--no-atomic')).rejects.toThrow('is stuck at revision 3');
   expect(await sh('musterctl rollout undo --yes shop 2>&1')).not.toContain('Building');
   expect(await page()).toBe('hello world|2');
 });

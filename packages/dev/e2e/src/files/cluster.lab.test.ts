@@ -68,7 +68,7 @@ async function applySite(version: string, worker: string, more = {}): Promise<Ra
     '/srv/site/worker/run': worker,
     ...more,
   });
-  return lab.try(4, 'musterctl apply --yes --atomic /srv/site/units');
+  return lab.try(4, 'musterctl apply --yes /srv/site/units');
 }
 
 async function seenBySite(): Promise<{ pid: string; files: string }> {
@@ -109,7 +109,7 @@ test("disk lists each machine's revisions by project, and --free keeps what runs
   expect(await seenBySite()).toEqual(before);
 });
 
-test('--atomic takes the web server back when the worker fails, unless it has Rollback=no [nightly]', async () => {
+test('the rollback takes the web server back when the worker fails, unless it has Rollback=no [nightly]', async () => {
   expect(await applySite('d', 'exit 1')).toMatchObject({
     status: 1,
     stderr: expect.stringMatching(/revision 5 of site has failed: worker.*revision 4 are back/),
@@ -153,7 +153,7 @@ test('a bad program stops at the first instance, and the undo needs neither sour
     '/srv/shop/data/value': 'local',
     '/srv/shop/dist/run': '#!/bin/sh\nexit 1\n',
   });
-  const bad = await lab.try(1, apply);
+  const bad = await lab.try(1, `${apply} --no-atomic`);
   expect(bad).toMatchObject({ status: 1, stdout: expect.stringContaining('+ exit 1') });
   expect(bad.stdout).not.toContain('Tree=');
   const untouched = (await cluster.running(apps)).filter(({ unit, mainPid }) =>

@@ -133,7 +133,7 @@ test('an undone commit does not come back in 10 runs [nightly]', async () => {
 
 test('a migration that fails keeps what comes after it untouched [nightly]', async () => {
   const running = await synced.cluster.running(['app.service']);
-  const migration = String.raw`printf '[Service]\nType=oneshot\nExecStart=/bin/false\n' >units/migrate.service`;
+  const migration = String.raw`printf '[Service]\nType=oneshot\nExecStart=/bin/false\n[X-Fleet]\nOnce=yes\n' >units/migrate.service`;
   await synced.untilAt(await synced.push(`${migration} && ${edit('migrated')}`), 'stuck');
   await synced.run();
   expect(await synced.cluster.running(['app.service'])).toEqual(running);

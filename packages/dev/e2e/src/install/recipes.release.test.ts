@@ -220,7 +220,7 @@ test('the script for CI deploys as a deployer, and fails if the deploy does', as
   const good = 'ExecStart=sleep infinity';
   expect(await deploy(good)).toContain('Project shop is at revision 1.');
   await expect(deploy(`${good}\nUser=root`)).rejects.toThrow(/shop-web.service:5: .*User=/);
-  await expect(deploy('ExecStart=false')).rejects.toThrow('stuck at revision 2');
+  await expect(deploy('ExecStart=false')).rejects.toThrow('The units of revision 1 are back');
   await work('musterctl certificate revoke shop-ci');
   await expect(deploy(good)).rejects.toThrow(/error: .*token/);
   expect(await work('find /tmp /home -name key.pem')).toBe('');

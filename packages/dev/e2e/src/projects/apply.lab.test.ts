@@ -85,9 +85,9 @@ function eventually<T>(what: string, check: () => Promise<T>): Promise<T> {
   return waitFor(what, async () => ({ done: true, value: await check() }), 60_000);
 }
 
-function apply(subject: string, files: Files): Promise<Ran> {
+function apply(subject: string, files: Files, ...flags: string[]): Promise<Ran> {
   repository.commit(subject, files);
-  return cluster.lab.musterctl(['apply', '--yes', repository.directory]);
+  return cluster.lab.musterctl(['apply', '--yes', ...flags, repository.directory]);
 }
 
 // Each test begins with what the one before it has left running.
@@ -143,7 +143,7 @@ MinReadySec=300ms
   /** @returns the five instances that run on */
   async function applyBroken(): Promise<Run[]> {
     const before = await runs('web@');
-    expect(await apply('a missing program', broken)).toMatchObject({
+    expect(await apply('a missing program', broken, '--no-atomic')).toMatchObject({
       status: 1,
       stderr: expect.stringMatching(/stuck.*rollout undo shop/s),
     });
@@ -185,7 +185,23 @@ MinReadySec=300ms
     expect(await takeStarts()).toEqual(instances);
   });
 
-  test('a missing program takes down one instance, and a corrected commit reaches all', async () => {
+  test('a missing program is rolled back, and neither an undo nor a retry ends elsewhere', async () => {
+    const { lab } = cluster;
+    const undone = { status: 1, stderr: expect.stringMatching(/EXEC spawning.*are back/s) };
+    expect(await apply('a missing program', broken)).toMatchObject(undone);
+    const restored = await runs('web@');
+    expect(restored).toHaveLength(6);
+    expect(await lab.musterctl(['rollout', 'shop', '--exit-code'])).toMatchObject({
+      status: 4,
+      stdout: expect.stringContaining('EXEC spawning'),
+    });
+    expectSuccess(await lab.musterctl(['rollout', 'undo', 'shop']));
+    expect(await runs('web@')).toEqual(restored);
+    expect(await lab.musterctl(['rollout', 'retry', 'shop'])).toMatchObject(undone);
+    expect(await runs('web@')).toHaveLength(6);
+  });
+
+  test('with --no-atomic it takes down one instance, and a corrected commit reaches all', async () => {
     await applyBroken();
     expect(
       await cluster.lab.musterctl(['plan', '--exit-code', repository.directory]),

@@ -112,11 +112,11 @@ export const projectHelp = {
   },
   apply: {
     details:
-      'If muster.yaml has "build:" and the sources are new, it first builds them on a machine. It shows the plan and asks; without a terminal it needs --yes or --plan. Changed instances get a rolling update, which stops at the first failure. It waits until the rollout is done, or stuck (exit status 1), even if there was nothing new to store. Ctrl-C and --timeout end the waiting, not the rollout, and the cluster carries out --atomic even then.',
+      'If muster.yaml has "build:" and the sources are new, it first builds them on a machine. It shows the plan and asks; without a terminal it needs --yes or --plan. Changed instances get a rolling update, and deleted units without data are destroyed. If a unit fails, the cluster returns to the last completed revision, unless that could harm data. It waits until the rollout is done, or else rolled back or stuck (exit status 1), even if there was nothing new to store. Ctrl-C and --timeout end the waiting, not the rollout or its rollback.',
     examples: [
       ['apply units', 'shows the plan, asks, and carries it out'],
-      ['apply --yes --prune units', 'does not ask, and destroys units whose files are gone'],
-      ['apply --yes --atomic units', 'returns to the last completed revision if a unit fails'],
+      ['apply --yes --prune units', 'does not ask, and also destroys deleted units with data'],
+      ['apply --no-atomic units', 'leaves a failure in place, for a look at it'],
       ['apply --rebuild units', 'builds again, although the sources have not changed'],
       ['apply compose.yaml', 'runs the services of a Compose file on one machine'],
       ['apply --env staging units', 'deploys the directory again, with the prefix staging-'],
@@ -127,7 +127,7 @@ export const projectHelp = {
     details:
       "It applies one commit and ends. It fetches with this machine's git, asks nothing and does not wait for the rollout. If the unit files are those of the last sync, it only says where the cluster differs, and --reset reverts that. A commit that was rolled back is not deployed again. The git host gets one minute to answer and five to send the commit, or the time of --timeout. To deploy each push, use `new sync`, which writes a timer that runs it in the cluster.",
     examples: [
-      ['sync --prune --path units git@git.example:shop.git', 'applies the latest commit, once'],
+      ['sync --path units git@git.example:shop.git', 'applies the latest commit, once'],
       ['sync --reset --tag live git@git.example:shop.git', 'also reverts changes by hand'],
     ],
   },
@@ -154,10 +154,10 @@ export const projectHelp = {
   },
   'rollout undo': {
     details:
-      'This is a new revision with the unit files of an earlier one. It brings back no data, and a second rollback can revert the first. It shows the plan, asks and waits as apply does; without a terminal it needs --yes only if it destroys units.',
+      'This is a new revision with the unit files of an earlier one. It brings back no data, and a second rollback can revert the first. After an automatic rollback, it changes nothing unless you name a revision. It shows the plan, asks and waits as apply does; without a terminal it needs --yes only if it has --prune and destroys units.',
     examples: [
       ['rollout undo shop', 'goes back to the last completed revision before the present one'],
-      ['rollout undo --prune shop 11', 'goes back to revision 11, and destroys what came later'],
+      ['rollout undo shop 11', 'goes back to revision 11, and destroys later units without data'],
     ],
   },
   'rollout log': {
@@ -167,7 +167,7 @@ export const projectHelp = {
   },
   'rollout retry': {
     details:
-      'Use it when the file was not to blame, for example because a database was down. It restarts the failed instances, including a job with Once=yes, but of unhealthy ones only the first. Then the rolling update continues. A name means a project if there is one, and an instance stands for its template. It waits as apply does. For a project that follows git, it also lets the next sync try a failed commit again, or deploy one that a rollback holds back. It does not wait for that sync.',
+      'Use it when the file was not to blame, for example because a database was down. After an automatic rollback, it deploys the failed revision again. Otherwise it restarts the failed instances, including a job with Once=yes, but of unhealthy ones only the first. Then the rolling update continues. A name means a project if there is one, and an instance stands for its template. It waits as apply does. For a project that follows git, it also lets the next sync try a failed commit again, or deploy one that a rollback holds back. It does not wait for that sync.',
     examples: [
       ['rollout retry shop', 'retries the current revision of a project'],
       ['rollout retry web@', 'retries the rolling update of a template'],

@@ -27,7 +27,7 @@ const failed: RolloutBody = {
   ],
 };
 
-/** Follows revision 2 of `apply --atomic -o json`. The client can only read. */
+/** Follows revision 2 of `apply -o json`. The client can only read. */
 async function follow(rollout: RolloutBody) {
   const printed: string[] = [];
   const routes = { revision: 10, routes: [], proxies: [] };
@@ -43,24 +43,24 @@ async function follow(rollout: RolloutBody) {
     machineOf: (id: string) => id,
     request: {},
     plan: { changes: [] },
-    options: { output: 'json', atomic: true },
+    options: { output: 'json' },
   } as unknown as Parameters<typeof followRollout>[0];
   const message = await followRollout(apply, { number: 2, revision: 10 }).catch(String);
   return { message, results: printed.map((text) => JSON.parse(text).result) };
 }
 
 test.each<[Partial<RolloutBody>, string]>([
-  [{ notUndone: 'it has data' }, 'it has data. Correct the revision, or: musterctl rollout undo'],
-  [{ notUndone: 'it is the first', completed: [] }, 'it is the first. Correct it, and apply again'],
-  [{}, 'it was applied without --atomic'],
-])('--atomic says why the leader leaves a failed revision in place: %j', async (more, why) => {
+  [{ notUndone: 'it has data' }, 'The revision is not rolled back: it has data. Correct it, or: '],
+  [{ notUndone: 'it is the first', completed: [] }, 'Correct it, and apply again'],
+  [{}, 'Correct it, or: musterctl rollout undo'],
+])('apply says why the leader leaves a failed revision in place: %j', async (more, why) => {
   expect(await follow({ ...failed, ...more })).toEqual({
-    message: expect.stringContaining(`1/FAILURE. It is not rolled back: ${why}`),
+    message: expect.stringContaining(`1/FAILURE. ${why}`),
     results: ['stuck'],
   });
 });
 
-test("--atomic reports the leader's rollback", async () => {
+test("apply reports the leader's rollback", async () => {
   const undoes = { number: 2, why: 'it crashed' };
   const undo = { number: 3, state: 'done' as const, completed: [1, 3], units: [], undoes };
   expect(await follow({ ...failed, ...undo })).toEqual({

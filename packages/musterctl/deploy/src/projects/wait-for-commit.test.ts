@@ -10,6 +10,10 @@ const summaryOf = (more: object) =>
   ({ project: 'shop', number: 4, restores: null, state: 'done', ...more }) as ProjectSummary;
 const head = { commit: other };
 const inNewHead = { isContained: true, hasSyncedSince: true };
+const stuck = { phase: 'failed', reason: 'rollout' } as const;
+const undone = { phase: 'failed', reason: 'rolled-back' } as const;
+const atomic = { state: 'stuck', isAtomic: true };
+const undoes = { number: 4, why: 'it crashed' };
 const stopped = { follows: { stopped: { why: 'no timer' } } };
 
 test.each<[string, string, Partial<AttemptBody>, object, Partial<CommitEvidence>]>([
@@ -17,7 +21,12 @@ test.each<[string, string, Partial<AttemptBody>, object, Partial<CommitEvidence>
   ['pending', 'it is built again', { phase: 'building', lastFailure: 'build' }, {}, {}],
   ['failed', 'it is refused', { phase: 'refused', reason: 'plan' }, {}, {}],
   ['failed', 'an undo holds it', { phase: 'held', reason: 'before-undo' }, {}, {}],
-  ['stuck', 'its rollout is stuck', { phase: 'failed', reason: 'rollout' }, {}, {}],
+  ['stuck', 'its rollout is stuck', stuck, {}, {}],
+  ['pending', 'its rollback is next', stuck, atomic, {}],
+  ['stuck', 'it is not rolled back', stuck, { ...atomic, notUndone: 'no unit has failed' }, {}],
+  ['pending', 'it is being rolled back', undone, { number: 5, undoes, state: 'rolling' }, {}],
+  ['stuck', 'its rollback is stuck', undone, { number: 5, undoes, state: 'stuck' }, {}],
+  ['failed', 'it was rolled back', undone, { number: 5, undoes }, {}],
   ['failed', 'an apply has replaced it', {}, { number: 5 }, {}],
   ['pending', 'an undo to it is under way', {}, { number: 6, restores: 4, state: 'rolling' }, {}],
   ['pending', 'no sync has asked yet', head, {}, { isContained: false }],

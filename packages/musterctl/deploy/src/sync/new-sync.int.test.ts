@@ -85,11 +85,11 @@ test('each directory and environment gets a job, and none is replaced without --
     'sync-shop.timer',
     'sync-staging-shop.timer',
   ]);
-  const other = `new sync ${publicUrl} --path units --tag $v%h* --atomic --as-deployer shop`;
+  const other = `new sync ${publicUrl} --path units --tag $v%h* --no-atomic --as-deployer shop`;
   expect(await ctl(other)).toMatchObject(ending(1, '--update replaces it'));
   await ctl(`${other} --update`);
   expect(read('sync/sync-shop.service')).toContain(
-    `sync --prune "--tag=$$v%%h*" --path=units --atomic --as-deployer=shop -- ${publicUrl}\n`,
+    `sync --prune "--tag=$$v%%h*" --path=units --no-atomic --as-deployer=shop -- ${publicUrl}\n`,
   );
 });
 

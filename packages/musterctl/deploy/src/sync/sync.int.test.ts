@@ -351,10 +351,15 @@ test('a pattern follows the highest version, and leaves out release candidates',
   });
 });
 
-test('--atomic leaves the undo to the leader', async () => {
-  expect((await sync('--atomic', 'repo')).status).toBe(0);
-  const { out } = await cli.musterctl('rollout', 'shop', '-o', 'json');
-  expect(JSON.parse(out)).toMatchObject({ isAtomic: true });
+test.each([
+  [[], { isAtomic: true, isAtomicByDefault: true }],
+  [['--atomic'], { isAtomic: true }],
+  [['--no-atomic'], {}],
+])('with %j, the leader is told %j', async (flags, marks) => {
+  expect((await sync(...flags, 'repo')).status).toBe(0);
+  const snapshot = (await cli.cluster.units.cluster()).snapshot();
+  const { isAtomic, isAtomicByDefault } = snapshot.projectRevisions.get('shop')?.get(1) ?? {};
+  expect({ isAtomic, isAtomicByDefault }).toEqual(marks);
 });
 
 test('a changed variable is deployed at once, but brings no undone commit back', async () => {
