@@ -38,6 +38,7 @@ export class RolloutProgressPrinter {
   readonly #counted = new Set<string>();
   #status: string | null = null;
   #hasShownServing = false;
+  #isLeadersUndo = false;
 
   constructor(
     terminal: Terminal,
@@ -60,8 +61,11 @@ export class RolloutProgressPrinter {
     return this.#runs.fetch(rollout);
   }
 
-  show(rollout: Pick<RolloutBody, 'project' | 'units' | 'why' | 'state' | 'checksErrors'>): void {
+  show(
+    rollout: Pick<RolloutBody, 'project' | 'units' | 'why' | 'state' | 'checksErrors' | 'undoes'>,
+  ): void {
     const { project, units, why, state, checksErrors } = rollout;
+    this.#isLeadersUndo = rollout.undoes !== undefined;
     if (checksErrors) for (const { unit } of units) this.#checked.add(templateOrName(unit));
     const shown = units.filter(
       (each) => each.state !== 'done' || each.to === null || !parseUnitName(each.unit).isTemplate,
@@ -87,7 +91,7 @@ export class RolloutProgressPrinter {
     { serving, units, checksErrors }: Pick<RolloutBody, 'serving' | 'units' | 'checksErrors'>,
     elapsedMs: number,
   ): void {
-    if (serving === undefined || this.#hasShownServing) return;
+    if (serving === undefined || this.#hasShownServing || this.#isLeadersUndo) return;
     this.#hasShownServing = true;
     const others = units
       .filter(({ state }) => state !== 'done' && state !== 'skipped')
@@ -180,6 +184,7 @@ export class RolloutProgressPrinter {
 
   /** Returns the verb for a finished unit, or null to print its desired state instead. */
   #doneWord(unit: string): string | null {
+    if (this.#isLeadersUndo) return 'is back';
     const change = this.#changes.get(unit);
     // A unit missing from the plan was written by an unfinished earlier revision, and is not rerun.
     if (change === undefined && this.#changes.size > 0) return 'is unchanged';
