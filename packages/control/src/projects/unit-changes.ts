@@ -9,6 +9,7 @@ import { lacksHealthCheck } from '@muster/core/options/health-check';
 import { parseRequirements } from '@muster/core/options/requirements';
 import { describeUnitOwner } from '@muster/core/projects/pending-writes';
 import type { DueUnitWrite } from '@muster/core/projects/pending-writes';
+import { findRenamedJobs } from '@muster/core/projects/renamed-jobs';
 import { UnitFileSyntaxError } from '@muster/core/runtime/errors';
 import { isActive } from '@muster/core/status/activity';
 import { keptCopiesOf } from '@muster/core/status/kept-copies';
@@ -207,6 +208,8 @@ function withOnceNotes(
   changes: readonly PlannedUnitChangeBody[],
 ): PlannedUnitChangeBody[] {
   const hashes = new Map(draft.due.map(({ name, hash }) => [name, hash]));
+  const jobs = findRenamedJobs(draft.snapshot, draft.project, draft.next, draft.wanted.files);
+  const inherited = new Map(jobs.map(({ name, run }) => [name, run]));
   let followers: ReadonlyMap<string, string> | undefined;
   return changes.map((change) => {
     const { unit, to, warnings } = change;
@@ -216,18 +219,18 @@ function withOnceNotes(
     const facts = unitFactsOf(unit, text);
     const runs = facts.isOnce ? draft.snapshot.runs.get(unit)?.runs : undefined;
     const content = jobRunContentHash(draft.snapshot, unit, facts);
-    const run = runs?.findLast((each) => each.content === content);
+    const own = runs?.findLast((each) => each.content === content);
+    const old = inherited.get(unit);
+    const run = old !== undefined && old.id > (own?.id ?? 0) ? old : own;
+    const skipped = { isRestarted: false, skipsRun: true, atOnce: null } as const;
+    if (old !== undefined && run === old && (old.outcome === 'open' || isOnceJobDone(old.outcome)))
+      return { ...change, ...skipped };
     if (run !== undefined && run.outcome !== 'open') {
       const how = isOnceJobDone(run.outcome) ? 'has run before' : 'has failed before';
       const warning = `this content ${how}, and with Once=yes only \`musterctl restart ${unit}\` runs it again`;
-      return { ...warned(warning), isRestarted: false, skipsRun: true, atOnce: null };
+      return { ...warned(warning), ...skipped };
     }
     const isFirstRun = facts.isOnce && run === undefined;
-    const former = isFirstRun ? formerName(draft, unit, facts.jobContent) : null;
-    if (former !== null) {
-      const warning = `this content has run as ${former}, and runs again under the new name: Once=yes remembers runs by name`;
-      return warned(warning);
-    }
     const { restore } = draft.snapshot;
     const isFirstSinceRestore =
       restore?.fileHash != null && (draft.last?.createRevision ?? 0) < restore.firstRevision;
@@ -244,20 +247,6 @@ function withOnceNotes(
     const warning = `${follower} comes after it, and it runs again at each reboot, move or failover: Once=yes in [X-Fleet] runs it once for each content, and Once=no says that it may be repeated`;
     return warned(warning);
   });
-}
-
-/** Finds a dropped job that ran the same content and is no instance of the same template. */
-function formerName(
-  { snapshot, next }: RevisionDraft,
-  unit: string,
-  content: string | null,
-): string | null {
-  const template = templateOf(unit);
-  for (const name of next.dropped.keys()) {
-    if (template !== null && templateOf(name) === template) continue;
-    if (snapshot.runs.get(name)?.runs.some((run) => run.content === content) === true) return name;
-  }
-  return null;
 }
 
 /** Maps each unit to a unit of the project that names it in `After=`. */

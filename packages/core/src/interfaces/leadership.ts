@@ -90,6 +90,8 @@ export interface RebootTaskWrite {
 export type RolloutWrite = { readonly project: Project } & (
   | { readonly type: 'units'; readonly writes: readonly UnitWrite[] }
   | { readonly type: 'homes'; readonly writes: readonly StickyPinWrite[] }
+  /** Stores the runs of renamed jobs, unless their records have changed. */
+  | { readonly type: 'inherit-runs'; readonly records: readonly JobRuns[] }
   /** Removes these run records, unless they have changed or their unit exists. */
   | { readonly type: 'forget-runs'; readonly records: readonly JobRuns[] }
   /** Stores the rollout's progress in the project record. */

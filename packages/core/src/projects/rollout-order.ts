@@ -8,6 +8,7 @@ import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import type { UnitFacts } from '../unit-facts/unit-facts.ts';
 import { templateOf } from '../unit-file/unit-name.ts';
 import type { DueUnitWrite, DueUnitWrites } from './pending-writes.ts';
+import { findRenamedJobs } from './renamed-jobs.ts';
 import { previousDataOwners } from './renamed-units.ts';
 import { lastCompletedRevision } from './rollout-scope.ts';
 
@@ -21,7 +22,7 @@ interface Rollout extends DueUnitWrites {
 /**
  * Finds the due units that have to wait, because `After=` or `Before=` puts another changed unit of
  * the project first. As in systemd, an ordering cycle is ignored. Instances that inherit data wait
- * for each other as well.
+ * for each other as well, and a renamed job waits for the run under its old name.
  * @returns for each waiting unit, the unit that it waits for
  */
 export function unitsWaitingForOrder(
@@ -56,6 +57,8 @@ export function unitsWaitingForOrder(
       }
     }
   }
+  for (const job of findRenamedJobs(snapshot, rollout.project, rollout.revision))
+    if (job.run?.outcome === 'open' && changing.has(job.name)) held.set(job.name, job.oldName);
   holdRenamedInstances(snapshot, rollout, held);
   // The loop also visits the units that it adds.
   for (const name of held.keys()) {

@@ -40,6 +40,9 @@ export function rolloutScope(
 }
 
 /** Returns the number of the last completed revision before this one, or 0 if there is none. */
-export function lastCompletedRevision({ done }: Project, revision: ProjectRevision): number {
+export function lastCompletedRevision(
+  { done }: Project,
+  revision: Pick<ProjectRevision, 'number'>,
+): number {
   return done.findLast((number) => number < revision.number) ?? 0;
 }

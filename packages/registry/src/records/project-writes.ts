@@ -10,6 +10,7 @@ import type { ConditionalWrite } from './conditional-writes.ts';
 import { putOrRemovePin } from './discovery-codec.ts';
 import type { EtcdKeyBuilder } from './keys.ts';
 import { encodeLimits, encodeProject, encodeProjectRevision } from './project-codec.ts';
+import { encodeRuns } from './run-codec.ts';
 import { unitRecordWrite } from './unit-writes.ts';
 
 /** Stores unit files. No compare is needed, because the key of a file is the hash of its text. */
@@ -111,6 +112,11 @@ export function rolloutWrites(keys: EtcdKeyBuilder, step: RolloutWrite): Conditi
         const nonce = newNonce();
         const ops = [putOrRemovePin(keys.home(unit), pin, nonce)];
         return { expect: new Map([[keys.home(unit), revision], ...expect]), ops, nonce };
+      });
+    case 'inherit-runs':
+      return step.records.map((record) => {
+        const write = recordWrite(keys.runs(record.unit), record.modRevision, record, encodeRuns);
+        return { ...write, expect: new Map([...write.expect, ...expect]) };
       });
     case 'forget-runs':
       return step.records.map(({ unit, modRevision }) => ({

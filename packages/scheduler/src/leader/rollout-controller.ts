@@ -101,6 +101,10 @@ function isOutdated(step: RolloutWrite, { projects, units, pins, runs }: Cluster
   if (projects.get(step.project.name)?.modRevision !== step.project.modRevision) return true;
   if (step.type === 'homes')
     return step.writes.every(({ unit, expect }) => (pins.get(unit)?.modRevision ?? 0) !== expect);
+  if (step.type === 'inherit-runs')
+    return step.records.every(
+      ({ unit, modRevision }) => (runs.get(unit)?.modRevision ?? 0) !== modRevision,
+    );
   if (step.type === 'forget-runs')
     return step.records.every(
       ({ unit, modRevision }) => runs.get(unit)?.modRevision !== modRevision || units.has(unit),

@@ -31,6 +31,7 @@
  *   does not take away what still works.
  * - A renamed sticky unit gets its pin before it is created, or it could be placed away from its
  *   data.
+ * - A renamed job with `Once=yes` gets the runs of its old name before it is written.
  * - A unit that a restore of data has stopped is neither changed nor destroyed until that ends.
  *
  * Only the times since which units have been up are in memory. They begin again with a new leader.
@@ -55,6 +56,7 @@ import {
 import type { DueUnitWrite } from '@muster/core/projects/pending-writes';
 import { findUndeclaredPortHolders } from '@muster/core/projects/port-holders';
 import { pinWriteBeforeDestroy } from '@muster/core/projects/destroyed-data';
+import { findRenamedJobs, inheritedJobRuns } from '@muster/core/projects/renamed-jobs';
 import { pinsOfRenamedUnits } from '@muster/core/projects/renamed-units';
 import { findRolloutBlockers } from '@muster/core/projects/rollout-blockers';
 import { unitsWaitingForOrder } from '@muster/core/projects/rollout-order';
@@ -95,8 +97,9 @@ interface Readiness {
 const placementMs = 2_000;
 
 /**
- * Decides the next write of an unfinished rollout. The order is: the pins of renamed units, the
- * units, `written`, then (once all are up) the removal of dropped units, and finally `done`. Pure.
+ * Decides the next write of an unfinished rollout. The order is: the runs and pins of renamed
+ * units, the units, `written`, then (once all are up) the removal of dropped units, and finally
+ * `done`. Pure.
  */
 export function nextRolloutStep(
   snapshot: ClusterSnapshot,
@@ -125,6 +128,8 @@ export function nextRolloutStep(
     !keptCopyBlocksDestroy(snapshot, name, revisionRequestedAt(snapshot, revision));
   const destroy = (units: readonly Unit[]) =>
     destroyingStep(snapshot, project, revision, units, options.at);
+  const renaming = renamedJobsStep(snapshot, project, revision, toDestroy.filter(mayGo), destroy);
+  if (renaming !== null) return { ...readiness, step: renaming };
   // These end before the others are written, whose first start would fail on the port.
   const holders = findUndeclaredPortHolders(snapshot, revision, scope);
   const freeing = destroy(toDestroy.filter((unit) => holders.has(unit.name) && mayGo(unit)));
@@ -146,6 +151,22 @@ export function nextRolloutStep(
     return { ...readiness, step: endingStep(snapshot, project, revision) };
   const done = { ...project, done: [...project.done, revision.number], doneAt: options.at };
   return { ...readiness, step: { type: 'progress', project: done } };
+}
+
+function renamedJobsStep(
+  snapshot: ClusterSnapshot,
+  project: Project,
+  revision: ProjectRevision,
+  toDestroy: readonly Unit[],
+  destroy: (units: readonly Unit[]) => RolloutWrite | null,
+): RolloutWrite | null {
+  const jobs = findRenamedJobs(snapshot, project, revision);
+  const records = jobs.flatMap((job) => inheritedJobRuns(snapshot, job) ?? []);
+  if (records.length > 0) return { type: 'inherit-runs', project, records };
+  // A job that still waits for a machine goes first, or it could run under both names. A pinned one
+  // stays until the new name has taken over its pin.
+  const unplaced = new Set(jobs.flatMap(({ oldName, run }) => (run === undefined ? oldName : [])));
+  return destroy(toDestroy.filter(({ name }) => unplaced.has(name) && !snapshot.pins.has(name)));
 }
 
 function destroyingStep(
