@@ -23,7 +23,10 @@ export function scriptInput(name: string): string {
 const maxFileBytes = 1024 * 1024;
 
 /** Returns a function that reads a file of the folder, or returns null if there is none. */
-function folderReader(tree: FileSystemReader, folder: string): (name: string) => string | null {
+export function folderReader(
+  tree: FileSystemReader,
+  folder: string,
+): (name: string) => string | null {
   const names = new Set(tree.list(folder).map(({ name }) => name));
   return (name) =>
     names.has(name) ? decodeLeniently(tree.read(`${folder}/${name}`, maxFileBytes)) : null;
@@ -49,15 +52,22 @@ export function readApplicationInputs(
   tree: FileSystemReader,
   folders: readonly [string, ...string[]],
 ): Map<string, string> {
-  const read = folderReader(tree, folders[0]);
+  const inputs: [string, string][] = [
+    ...readCommandInputs(folderReader(tree, folders[0])),
+    [nodeInput, folders.flatMap((each) => nodeWishes(folderReader(tree, each))).join('\n')],
+    [packageManagerInput, packageManagerFiles(tree, folders.at(-1) ?? folders[0]).join(' ')],
+  ];
+  return new Map(inputs.filter(([, value]) => value !== ''));
+}
+
+/** Reads the inputs that are commands, from the Procfile and package.json. */
+export function readCommandInputs(read: (name: string) => string | null): Map<string, string> {
   const procfile = trimmedLines(read('Procfile'));
   const isWeb = (line: string): boolean => /^web\s*:/.test(line);
   const scripts = Object.entries(parseManifest(read('package.json')).scripts ?? {});
   const inputs: [string, string][] = [
     [procfileWebInput, procfile.filter(isWeb).join('\n')],
     [procfileOthersInput, procfile.filter((line) => !isWeb(line)).join('\n')],
-    [nodeInput, folders.flatMap((each) => nodeWishes(folderReader(tree, each))).join('\n')],
-    [packageManagerInput, packageManagerFiles(tree, folders.at(-1) ?? folders[0]).join(' ')],
     ...scripts.map(([name, text]): [string, string] => [scriptInput(name), JSON.stringify(text)]),
   ];
   return new Map(inputs.filter(([, value]) => value !== ''));
@@ -97,6 +107,11 @@ function changedInputs(
   return Object.keys(recorded).filter((name) => recorded[name] !== (current.get(name) ?? null));
 }
 
+export function updateRemedy(directory: string): string {
+  const application = posix.join(directory.replaceAll('\\', '/'), '..');
+  return `run "musterctl new --update"${application === '.' ? '' : ` in ${application}`}`;
+}
+
 /** Warns of changes to an application that the units in the directories have not followed. */
 export function staleUnitsWarnings(
   directories: readonly string[],
@@ -104,10 +119,8 @@ export function staleUnitsWarnings(
 ): string[] {
   return directories
     .flatMap((directory) => {
-      const application = posix.join(directory.replaceAll('\\', '/'), '..');
-      const remedy = `run "musterctl new --update"${application === '.' ? '' : ` in ${application}`}`;
       try {
-        return staleInputWarnings(directory, tree, remedy);
+        return staleInputWarnings(directory, tree, updateRemedy(directory));
       } catch (error) {
         return `cannot tell whether ${directory} still fits its application: ${messageOf(error)}`;
       }

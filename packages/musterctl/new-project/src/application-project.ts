@@ -3,7 +3,7 @@ import { UsageError } from '@muster/cli-base/args/errors';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import type { ApplicationRequest, Choices } from './application-files.ts';
 import { parseCronLine } from './cron-line.ts';
-import { readProcfile } from './procfile.ts';
+import { isWorkerType, readProcfile } from './procfile.ts';
 import { readApplication } from './read-application.ts';
 import type { TemplateRequest } from './stack-templates.ts';
 
@@ -79,7 +79,7 @@ function addProcfile(request: ApplicationRequest): { choices: Choices; notes: st
     if (type === 'release' && migrate === undefined) {
       migrate = command;
       notes.push(`The migration is "release" of the Procfile: ${command}`);
-    } else if (/^worker|worker$/.test(type)) {
+    } else if (isWorkerType(type)) {
       workers.push(command);
       notes.push(`A background worker runs "${type}" of the Procfile: ${command}`);
     } else if (type !== 'web' && type !== 'release' && !request.workers.includes(command)) {

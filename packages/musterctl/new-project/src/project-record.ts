@@ -106,7 +106,7 @@ export function readWatchedInputs(
 /** Returns the places of the start command, up to the one that it is taken from. */
 function startInputs(stack: string): string[] {
   if (['static', 'php', 'container'].includes(stack)) return [];
-  if (stack !== 'node') return [procfileWebInput];
+  if (stack !== 'node' && stack !== 'nextjs') return [procfileWebInput];
   const manifest = readPackageJson();
   const commands = [readProcfile().get('web'), manifest.scripts?.['start:prod']];
   const chosen = commands.findIndex(

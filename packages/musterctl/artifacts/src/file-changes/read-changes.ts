@@ -76,8 +76,8 @@ async function readChange(
     .map(({ path }) => path);
   const paths = new Set(await notIgnoredByGit(local.path, texts));
   const [olds, news] = await Promise.all([
-    contentsOf(older, paths, access),
-    contentsOf(newer, paths, access),
+    readBundleFiles(older, paths, access),
+    readBundleFiles(newer, paths, access),
   ]);
   const withDiffs = files.map((file) => {
     const [was, is] = [olds.get(file.path), news.get(file.path)];
@@ -104,7 +104,7 @@ async function manifestOf(digest: Digest, access: PlanBundleSources): Promise<Ma
 }
 
 /** Reads files by path. The result is empty if any is unreadable or fails its checksum. */
-async function contentsOf(
+export async function readBundleFiles(
   manifest: Manifest,
   paths: ReadonlySet<string>,
   { local, cluster, signal }: PlanBundleSources,

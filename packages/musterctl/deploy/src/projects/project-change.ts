@@ -114,8 +114,18 @@ export async function readDeployment(
       for (const warning of ignoredSubdirectoryWarnings(paths))
         context.terminal.printError(warning);
     const warnings = staleUnitsWarnings(paths, tree);
-    for (const warning of warnings) context.terminal.printError(warning);
     const selected = selectDeployment(directory, options, paths, tree);
+    if (warnings.length > 0 && options.force !== true) {
+      const { assertCommandsFollowed } = await import('@muster/new-project/changed-commands');
+      const prefix = selected.environment?.prefix ?? '';
+      await assertCommandsFollowed(context.connect(), {
+        paths,
+        tree,
+        prefix,
+        units: directory.units,
+      });
+    }
+    for (const warning of warnings) context.terminal.printError(warning);
     const deployment = await withBuilds(context, selected, directory, {
       ...options,
       ...source,
