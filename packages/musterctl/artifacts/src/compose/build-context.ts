@@ -32,30 +32,13 @@ export interface BuildContext {
  */
 export async function hashBuildContext(dockerfile: string): Promise<BuildContext> {
   const context = dirname(dockerfile);
-  const ignoreTexts = readIgnoreFiles(dockerfile);
-  const ignores = ignoreTexts.map(parseDockerignore);
-
-  // Docker and podman prefer different ignore files, so all of them have to agree.
-  const isLeftOut = (path: string, isFolder: boolean): boolean =>
-    posix.basename(path) === '.git' ||
-    isFinderMetadata(path) ||
-    isProjectFile(context, path) ||
-    (ignores.length > 0 && ignores.every((isIgnored) => isIgnored(path, isFolder)));
-  const listing = listDiskSource(context);
-  const entries = [...listing.list(isLeftOut)]
-    .filter(({ path }) => ignores.length === 0 || !ignores.every((each) => each(path, false)))
-    .filter(({ path }) => !existsSync(join(context, path, musterYamlFileName)))
-    .sort((a, b) => compareByCodeUnit(a.path, b.path));
-
+  const { ignoreTexts, listing, entries } = listContext(dockerfile, context, (path) =>
+    isNoInput(context, path),
+  );
   const sum = createHash('sha256');
   sum.update(JSON.stringify([readFileSync(dockerfile, 'utf8'), ignoreTexts]));
   const read = await listing.open(entries);
-  for (const entry of entries) {
-    const { path, type, size, isExecutable, target } = entry;
-    const isPublic = path === '' || (lstatSync(join(context, path)).mode & 0o004) !== 0;
-    sum.update(JSON.stringify([path, type, size, isExecutable, isPublic, target]));
-    if (type === 'file') for (const piece of read(entry)) sum.update(piece);
-  }
+  for (const piece of describeEntries(context, entries, read)) sum.update(piece);
 
   const files = entries.flatMap((entry): ScannedEntry | [] =>
     entry.type === 'file' ? { ...entry, type: 'file', read: () => read(entry) } : [],
@@ -67,6 +50,60 @@ export async function hashBuildContext(dockerfile: string): Promise<BuildContext
   return { hash: sum.digest('hex'), files: { path: context, entries: files }, envFiles };
 }
 
+/** Hashes the files at and below a path of a context. With a link among them, all files count. */
+export async function hashMountedFiles(
+  dockerfile: string,
+  context: string,
+  mounted: string,
+): Promise<string> {
+  const isElsewhere = (path: string): boolean =>
+    !`${path}/`.startsWith(`${mounted}/`) && !mounted.startsWith(`${path}/`);
+  const { listing, entries } = listContext(dockerfile, context, (path) =>
+    mounted === '.' ? isNoInput(context, path) : isElsewhere(path),
+  );
+  const sum = createHash('sha256');
+  for (const piece of describeEntries(context, entries, await listing.open(entries)))
+    sum.update(piece);
+  if (mounted !== '.' && entries.some(({ type }) => type === 'link'))
+    sum.update(await hashMountedFiles(dockerfile, context, '.'));
+  return sum.digest('hex');
+}
+
+function listContext(dockerfile: string, context: string, isSkipped: (path: string) => boolean) {
+  const ignoreTexts = readIgnoreFiles(dockerfile, context);
+  const ignores = ignoreTexts.map(parseDockerignore);
+  // Docker and podman prefer different ignore files, so all of them have to agree.
+  const isIgnored = (path: string, isFolder: boolean): boolean =>
+    ignores.length > 0 && ignores.every((each) => each(path, isFolder));
+  const listing = listDiskSource(context);
+  const entries = [
+    ...listing.list((path, isFolder) => isSkipped(path) || isIgnored(path, isFolder)),
+  ]
+    .filter(({ path }) => !isIgnored(path, false))
+    .filter(({ path }) => !existsSync(join(context, path, musterYamlFileName)))
+    .sort((a, b) => compareByCodeUnit(a.path, b.path));
+  return { ignoreTexts, listing, entries };
+}
+
+type Entry = ReturnType<typeof listContext>['entries'][number];
+
+function* describeEntries(
+  context: string,
+  entries: readonly Entry[],
+  read: (entry: Entry) => Iterable<Uint8Array>,
+): Generator<string | Uint8Array> {
+  for (const entry of entries) {
+    const { path, type, size, isExecutable, target } = entry;
+    const isPublic = path === '' || (lstatSync(join(context, path)).mode & 0o004) !== 0;
+    yield JSON.stringify([path, type, size, isExecutable, isPublic, target]);
+    if (type === 'file') yield* read(entry);
+  }
+}
+
+function isNoInput(context: string, path: string): boolean {
+  return posix.basename(path) === '.git' || isFinderMetadata(path) || isProjectFile(context, path);
+}
+
 /** Returns those of the context's files that git ignores, which are likely to have real secrets. */
 export async function keptOutOfGit(context: string, paths: readonly string[]): Promise<string[]> {
   const ignored = paths.length === 0 ? [] : ((await listIgnoredByGit(context)) ?? []);
@@ -75,9 +112,9 @@ export async function keptOutOfGit(context: string, paths: readonly string[]): P
   );
 }
 
-function readIgnoreFiles(dockerfile: string): string[] {
+function readIgnoreFiles(dockerfile: string, context: string): string[] {
   return ['.dockerignore', '.containerignore'].flatMap((name) => {
-    const paths = [dockerfile + name, join(dirname(dockerfile), name)];
+    const paths = [dockerfile + name, join(context, name)];
     const found = paths.find((path) => existsSync(path));
     return found === undefined ? [] : readFileSync(found, 'utf8');
   });

@@ -6,6 +6,7 @@ import { join, posix } from 'node:path';
 import type { ImageBuild } from '@muster/project-files/compose/images';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
+import { flagsForPodman } from './podman-cache.ts';
 
 let exportsFolder: string | undefined;
 
@@ -46,7 +47,8 @@ export async function buildImages(
     context.terminal.printError(`Building ${service} for ${platform} with ${program}`);
     // Docker's provenance has the time of the build, which would make each image a new one.
     const own = program === 'podman' ? '--format=docker' : '--provenance=false';
-    await run(program, 'build', own, `--platform=${platform}`, `--tag=${tag}`, ...flags, '.');
+    const given = program === 'podman' ? await flagsForPodman({ context: cwd, flags }, top) : flags;
+    await run(program, 'build', own, `--platform=${platform}`, `--tag=${tag}`, ...given, '.');
     if (program === 'podman')
       await run(program, 'save', '--quiet', '--format=oci-dir', '-o', folder, tag);
     else {
