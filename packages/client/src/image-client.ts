@@ -9,6 +9,8 @@ export function imageClient(call: Call, timeoutMs: number) {
   return {
     describeImages: (body: RequestOf<'POST /v1/images'>, signal?: AbortSignal) =>
       call('POST /v1/images', { body, extraMs, signal }),
+    imageDigests: (body: RequestOf<'POST /v1/images/digests'>, signal?: AbortSignal) =>
+      call('POST /v1/images/digests', { body, extraMs, signal }),
     describeLocalImages: (body: RequestOf<'POST /v1/local/images'>, signal: AbortSignal) =>
       call('POST /v1/local/images', { body, extraMs, signal }),
   };

@@ -47,6 +47,8 @@ export interface ImageQuery {
   readonly file: string;
   /** Whether to ask the registry which image each tag names now. */
   readonly pull: boolean;
+  /** Whether to find the digest of the image that each tag names on this machine. */
+  readonly withDigests?: boolean;
   /** The secrets that the file names as `--authfile`. */
   readonly logins?: readonly { readonly name: string; readonly value: string }[];
 }
@@ -55,7 +57,7 @@ export interface ImageDescription {
   /** The image's name in the file. */
   readonly source: string;
   readonly id: string;
-  /** The digest in the registry. It is set only for a tag, and with `pull`. */
+  /** The digest in the registry. It is set only for a tag, and with `pull` or `withDigests`. */
   readonly digest?: string;
   /** Whether the tag has stood for another image so far. */
   readonly isNew: boolean;

@@ -1,3 +1,4 @@
+import { imagePinsOf } from '../quadlet/pinned-images.ts';
 import { hostPathsInUnitFile } from '../files/host-paths.ts';
 import { mountLayoutOf } from '../files/mounts.ts';
 import { pathExpander } from '../files/paths.ts';
@@ -148,6 +149,7 @@ function imageWarnings(file: UnitFile, section: string): string[] {
       full !== image &&
       `Image=${image} names no registry, so podman may not find it: for Docker Hub, write ${full}`,
     (!isFixed || image.endsWith(':latest')) &&
+      !imagePinsOf(file).some(({ tag }) => tag === image) &&
       `Image=${image} may be another image on the next machine: write a version, or pin it with "musterctl apply --pull"`,
   ].filter((warning) => warning !== false);
 }

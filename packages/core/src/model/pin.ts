@@ -23,7 +23,10 @@ export interface StickyPin {
   readonly data?: readonly string[];
   /** The renamed unit that took those data over. */
   readonly heir?: string;
-  /** The tags that had a `PinnedImage=` then. On the machine, they may name older images. */
+  /**
+   * The values of `PinnedImage=` then. On the machine, their tags may name older images. Up to 0.7.0,
+   * they were stored without their digests.
+   */
   readonly pinnedTags?: readonly string[];
   readonly modRevision: Revision;
 }

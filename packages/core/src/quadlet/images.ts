@@ -71,6 +71,24 @@ export function neededImages(
   return images.filter(({ source }) => source !== '' && !/[$%]/.test(source));
 }
 
+/** Whether the image comes from a file or from another program's store. */
+export function hasLocalTransport({ source }: NeededImage): boolean {
+  return /^(?:oci|dir|(?:oci|docker)-archive|docker-daemon|containers-storage):/.test(source);
+}
+
+/** Whether the image is never pulled, so that a machine either has it or not. */
+export function isLocalImage({ source, policy }: NeededImage): boolean {
+  return policy === 'never' || /^(?:localhost\/|(?:sha256:)?[0-9a-f]{64}$)/.test(source);
+}
+
+/** Whether the image is named by a tag in a registry, for which a digest can stand. */
+export function isRegistryTag(image: NeededImage): boolean {
+  const { source, name } = image;
+  return (
+    !hasLocalTransport(image) && !isLocalImage(image) && name === source && !source.includes('@')
+  );
+}
+
 function readImage(file: UnitFile, expand: (text: string) => string): NeededImage {
   const section = quadletTypeIn(file) === 'image' ? 'Image' : 'Container';
   const all = (option: string): string[] => optionValues(file, section, option).map(expand);

@@ -1,3 +1,4 @@
+import { xFilesSectionName } from '../files/bundle-section.ts';
 import { optionValues, tryParseUnitFile } from '../unit-file/parser.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { unquote } from './stored-text.ts';
@@ -31,6 +32,12 @@ export function pinnedTagsIn(text: string | undefined): string[] {
   return imagePinsOf(tryParseUnitFile(text) ?? { options: [] }).map(({ tag }) => tag);
 }
 
+/** Returns the pins of a file as `TAG@DIGEST`. */
+export function pinnedImagesIn(text: string | undefined): string[] {
+  const pins = imagePinsOf(tryParseUnitFile(text) ?? { options: [] });
+  return pins.map(({ tag, digest }) => `${tag}@${digest}`);
+}
+
 /** Returns the options with exactly these pins. A pin whose tag the file lacks is dropped. */
 export function withImagePins<T extends UnitOption>(
   options: readonly T[],
@@ -49,7 +56,10 @@ export function withImagePins<T extends UnitOption>(
       added.push({ ...option, section: 'X-Fleet', name: 'PinnedImage', value });
       return { ...option, value: pin.restarts ? value : written };
     });
-  const end = kept.findLastIndex(({ section }) => section === 'X-Fleet') + 1 || kept.length;
+  // The result is the same whether the pins or the digests of bundles are written first.
+  const end =
+    kept.findLastIndex(({ section }) => section === 'X-Fleet') + 1 ||
+    kept.findLastIndex(({ section }) => section !== xFilesSectionName) + 1;
   return kept.toSpliced(end, 0, ...added);
 }
 

@@ -294,6 +294,10 @@ export const endpoints = {
   'POST /v1/routes/{host}/retry': { response: routes.orderRetryResponse },
 
   'POST /v1/images': { body: images.imageQueryRequest, response: images.imagesResponse },
+  'POST /v1/images/digests': {
+    body: images.imageDigestsRequest,
+    response: images.imageDigestsResponse,
+  },
   'POST /v1/local/images': { body: images.localImageQueryRequest, response: images.imagesResponse },
   'GET /v1/projects/{project}/build-limits': { response: builds.buildLimitsResponse },
   'POST /v1/projects/{project}/builders': {

@@ -2,11 +2,17 @@ import { randomBytes } from 'node:crypto';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import type { ImageDescription, ImageQuery } from '@muster/core/interfaces/containers';
-import { neededImages } from '@muster/core/quadlet/images';
+import {
+  hasLocalTransport,
+  isLocalImage,
+  isRegistryTag,
+  neededImages,
+} from '@muster/core/quadlet/images';
 import type { NeededImage } from '@muster/core/quadlet/images';
 import { imagePinsOf, imageRepositoryOf, withImagePins } from '@muster/core/quadlet/pinned-images';
 import { ImagePullError } from '@muster/core/runtime/errors';
 import { parseUnitFile } from '@muster/core/unit-file/parser';
+import type { ProgramResult } from '../programs/run-program.ts';
 import type { ImageToPull } from './image-pulls.ts';
 import type { RunPodman } from './inspect-container.ts';
 
@@ -15,6 +21,10 @@ interface ImageStore {
   readonly directory: string;
   readonly specifiers: Readonly<Record<string, string>>;
   readonly podman: RunPodman;
+  /** Runs podman beside its other commands, and kills it after a few seconds. */
+  readonly probe: (...args: string[]) => Promise<ProgramResult>;
+  /** The results of `digestInRegistry`, which save a sync of a refused commit from a registry's rate limit. */
+  readonly confirmedDigests: Map<string, string>;
   readonly has: (image: NeededImage) => Promise<boolean>;
   readonly pull: (image: ImageToPull) => Promise<void>;
   /** Runs pulls, and records the image whose name they return, so that it is removed once unused. */
@@ -28,8 +38,6 @@ interface Inspected {
   readonly Config?: { readonly Volumes?: object };
 }
 
-const localTransport = /^(?:oci|dir|(?:oci|docker)-archive|docker-daemon|containers-storage):/;
-
 /** Implements `ImageInspector`. */
 export async function describeImages(
   store: ImageStore,
@@ -39,17 +47,20 @@ export async function describeImages(
   const file = query.pull ? { options: withImagePins(stored.options, []) } : stored;
   const descriptions: ImageDescription[] = [];
   for (const needed of neededImages(file, query.unit, store.specifiers)) {
-    const { source, name, policy } = needed;
-    if (localTransport.test(source)) continue;
-    const isLocal = policy === 'never' || /^(?:localhost\/|(?:sha256:)?[0-9a-f]{64}$)/.test(source);
+    const { source, name } = needed;
+    if (hasLocalTransport(needed) || (query.withDigests && !isRegistryTag(needed))) continue;
     const isPresent = await store.has(needed);
-    if (isLocal && !isPresent) continue;
+    if (isLocalImage(needed) && !isPresent) continue;
     await withLogin(store, needed, query, async (image) => {
+      if (!isPresent && query.withDigests) await assertRegistryAnswers(store, image);
       if (!isPresent) await store.track(image, () => store.pull(image).then(() => source));
       const current = await inspect(store, image, name);
-      const canMove = query.pull && !isLocal && name === source && !source.includes('@');
+      const canMove = query.pull && isRegistryTag(needed);
       const pinned = imagePinsOf(stored).find(({ tag }) => tag === source)?.digest;
       const newest = canMove ? await pullNewest(store, image, current.Id, pinned) : null;
+      const digest = query.withDigests
+        ? await digestInRegistry(store, image, current)
+        : newest?.Digest;
       const { Id: id, Config } = newest ?? current;
       const volumes = Object.keys(Config?.Volumes ?? {}).map((path) => posix.resolve('/', path));
       descriptions.push({
@@ -57,11 +68,41 @@ export async function describeImages(
         id,
         volumes,
         isNew: id !== current.Id,
-        ...(newest && { digest: newest.Digest }),
+        ...(digest && { digest }),
       });
     });
   }
   return descriptions;
+}
+
+/** Returns the digest under which all machines can pull an image that this one has. */
+async function digestInRegistry(store: ImageStore, image: NeededImage, found: Inspected) {
+  const key = `${image.source} ${found.Id}`;
+  const known = store.confirmedDigests.get(key);
+  if (known !== undefined) return known;
+  await assertRegistryAnswers(store, image);
+  const references = digestsOf(found).map((each) => `${imageRepositoryOf(image.source)}@${each}`);
+  const digest = (await pullFirst(store, image, references)).replace(/.*@/, '');
+  store.confirmedDigests.set(key, digest);
+  return digest;
+}
+
+/** A pull has no timeout, and repeats a failed connection. Any answer will do, also an error. */
+async function assertRegistryAnswers({ probe }: ImageStore, image: NeededImage): Promise<void> {
+  const { status, errorText } = await probe(...manifestCommand(image, image.source));
+  if (status === null || (status !== 0 && errorText.includes('dial tcp')))
+    throw new ImagePullError(`the registry of ${image.source} does not answer`);
+}
+
+function manifestCommand({ globalArgs, pullArgs }: NeededImage, name: string): string[] {
+  const login = pullArgs.filter((each) => /^--(?:authfile|tls-verify)=/.test(each));
+  return [...globalArgs, 'manifest', 'inspect', ...login, '--', name];
+}
+
+/** `Digest` stands for one architecture, so that of the index comes first. */
+function digestsOf({ Digest, RepoDigests }: Inspected): string[] {
+  const all = RepoDigests.map((each) => each.replace(/.*@/, ''));
+  return [...new Set([...all.filter((each) => each !== Digest), Digest])];
 }
 
 /**
@@ -90,12 +131,10 @@ async function pullNewest(
   await store.track(image, async () => {
     await store.pull({ ...image, commands });
     try {
-      const { Digest, RepoDigests } = await inspect(store, image, temporary);
-      const all = RepoDigests.map((each) => each.replace(/.*@/, ''));
-      // `Digest` stands for one architecture, so that of the index comes first.
-      const known = [...all.filter((each) => each !== Digest), Digest];
+      const pulled = await inspect(store, image, temporary);
+      const known = digestsOf(pulled);
       const candidates = [...new Set([...known.filter((each) => each === pinned), ...known])];
-      const digests = await preferCurrentDigestOfTag(store, image, candidates, Digest);
+      const digests = await preferCurrentDigestOfTag(store, image, candidates, pulled.Digest);
       reference = await pullFirst(
         store,
         image,
@@ -118,16 +157,15 @@ async function pullNewest(
  */
 async function preferCurrentDigestOfTag(
   { podman }: ImageStore,
-  { source, globalArgs, pullArgs }: NeededImage,
+  image: NeededImage,
   digests: readonly string[],
   ofImage: string,
 ): Promise<readonly string[]> {
   const indexes = digests.filter((each) => each !== ofImage);
   if (indexes.length < 2) return digests;
 
-  const login = pullArgs.filter((each) => /^--(?:authfile|tls-verify)=/.test(each));
-  const read = (name: string) =>
-    podman(...globalArgs, 'manifest', 'inspect', ...login, '--', name).catch(() => null);
+  const { source } = image;
+  const read = (name: string) => podman(...manifestCommand(image, name)).catch(() => null);
   const current = await read(source);
   if (current === null) return digests;
 

@@ -51,6 +51,9 @@ interface LocalImage {
   readonly architecture: string;
 }
 
+/** A deploy waits this long for a registry, and then goes on without a digest. */
+const registryTimeoutMs = 5000;
+
 /** The podman of this machine. It need not be installed. */
 export class Podman implements ContainerRuntime, ImageInspector {
   readonly pulled: PulledImages | undefined;
@@ -73,6 +76,7 @@ export class Podman implements ContainerRuntime, ImageInspector {
   readonly #questions = new Map<string, Promise<LocalImage | null>>();
   /** The images that were refused after their pull, because they are for another processor. */
   readonly #foreignIds = new Set<string>();
+  readonly #confirmedDigests = new Map<string, string>();
 
   constructor(options: PodmanOptions) {
     const { signal } = this.#closed;
@@ -153,6 +157,9 @@ export class Podman implements ContainerRuntime, ImageInspector {
           directory: this.#options.directory,
           specifiers: pathSpecifierValues(this.#options),
           podman: (...args) => this.#run(args),
+          probe: (...args) =>
+            runProgram(['podman', ...args], { ...this.#command, timeoutMs: registryTimeoutMs }),
+          confirmedDigests: this.#confirmedDigests,
           has: async (image) => (await this.#find(image)) !== null,
           pull: (image) => this.#pulls.pull(image, signal),
           track: (image, pulls) => this.#track(image, pulls),

@@ -1,4 +1,4 @@
-// lab: 45 s
+// lab: 60 s
 // needs: root:podman
 import { podmanCluster, putFiles, registry } from '@muster/lab/fixtures/podman-cluster';
 import { Lab, longLease, testLabName, untilText } from '@muster/lab/lab';
@@ -101,13 +101,28 @@ test('exec has input, a terminal and an exit status, and its timeout ends the co
   expect(await inside('shop-app', 'ps')).not.toContain('987');
 });
 
-test('apply --pull pins the running image without a restart, and a newer one with an undo', async () => {
+test('a tag without a registry is deployed as it is, until --pull pins it without a restart', async () => {
+  const web = { ...common, image: `${registry}/web:2` };
+  await sh(`podman pull -q ${web.image} && systemctl kill -s STOP docker-registry`);
+  try {
+    expect(await apply('local', { web })).toContain('does not answer');
+  } finally {
+    await sh('systemctl kill -s CONT docker-registry');
+  }
+  const before = await invocationOf('local-web');
+  expect(await apply('local', { web })).toContain('Nothing to do');
+  await apply('local', { web }, '--pull');
+  expect(await ctl('cat local-web')).toContain(`PinnedImage=${web.image}@sha256:`);
+  expect(await invocationOf('local-web')).toBe(before);
+});
+
+test('a new tag is pinned, and only --pull gets a newer image, which an undo takes back', async () => {
   const [before, address] = [
     await invocationOf('shop-app'),
     await inside('shop-app', 'hostname -i'),
   ];
-  await apply('shop', { app }, '--pull');
   expect(await ctl('cat shop-app')).toContain(`PinnedImage=${app.image}@${firstDigest}`);
+  await apply('shop', { app }, '--pull');
   const digest = await pushApp('two');
   expect(await apply('shop', { app })).toContain('Nothing to do');
   expect(await invocationOf('shop-app')).toBe(before);
@@ -177,26 +192,23 @@ describe('[nightly]', () => {
     expect(await inside('jobs-site', 'cat /index.html')).toBe('new');
   });
 
-  test('the data of a pinned image do not get the older one after a destroy', async () => {
+  test('the data of a pinned image get neither an older nor a newer one after a destroy', async () => {
     const db = { ...common, image: app.image, volumes: ['store:/data'] };
     const deploy = async (services: object, flags = ''): Promise<string> => {
       const file = JSON.stringify({ name: 'kept', services, volumes: { store: {} } });
       await putFiles(lab, 1, { '/srv/kept/compose.yaml': file });
       return ctl(`apply --yes --timeout 200 ${flags} /srv/kept`);
     };
-    const refusal = 'apply with --pull, or say --force';
     await pushApp('newer');
     await deploy({ db }, '--pull');
     await ctl('destroy --yes --project kept');
-    await expect(deploy({ renamed: db })).rejects.toThrow(refusal);
-    await expect(deploy({ db })).rejects.toThrow(refusal);
-    await deploy({ db }, '--pull');
-    expect(await inside('kept-db', 'cat /index.html')).toBe('newer');
-    await ctl('destroy --yes kept-db');
-    await expect(deploy({ db })).rejects.toThrow(refusal);
-    await deploy({ db }, '--force');
+    await deploy({ renamed: db });
+    expect(await inside('kept-renamed', 'cat /index.html')).toBe('newer');
+    await pushApp('newest');
+    await ctl('destroy --yes kept-renamed');
+    await deploy({ renamed: db }, '--reset');
+    expect(await inside('kept-renamed', 'cat /index.html')).toBe('newer');
     await ctl('destroy --yes --project kept');
-    expect(await ctl('plan /srv/kept')).not.toContain(refusal);
   });
 
   test('a private registry takes its login from a secret, also for a Quadlet file', async () => {
@@ -206,7 +218,8 @@ describe('[nightly]', () => {
       '/srv/htpasswd': 'ci:$2y$04$abcdefghijklmnopqrstuu2PiXNH30D9032c52tUHNGWPToFA83hu\n',
       '/srv/login': JSON.stringify({ auths }),
       '/srv/plain/plain.image': `[Image]\nImage=${app.image}\nAuthFile=/run/credstore/login\n`,
-      '/srv/plain/plain.container': '[Container]\nImage=plain.image\nRunInit=true\n',
+      '/srv/plain/plain.container':
+        '[Container]\nImage=plain.image\nRunInit=true\nTmpfs=/config\nTmpfs=/data\n',
     });
     await sh(
       "echo 'auth: { htpasswd: { realm: lab, path: /srv/htpasswd } }' >>/etc/docker/registry/config.yml; systemctl restart docker-registry",

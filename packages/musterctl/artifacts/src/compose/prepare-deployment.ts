@@ -52,7 +52,7 @@ export async function prepareComposeDeployment(
   assertValid(reading.directory);
   if (isNameGuessed) await confirmName(context, project, options);
   const built = await buildImages(context, project, reading.directory.translation.builds);
-  await images.inheritPins(reading.selected);
+  await images.choosePins(reading.selected, composeTargetName(prefix + project));
   const imageVolumes = await inspectImages(images, reading, built.volumes, options);
   if (imageVolumes.size > 0) reading = read({ ...facts, imageVolumes });
   assertValid(reading.directory);

@@ -6,6 +6,7 @@ import { createApiServer } from '@muster/api/server';
 import type { ApiServer } from '@muster/api/server';
 import { createApiClient } from '@muster/client/client';
 import type { BackupStreamFactory, LocalDisk } from '@muster/control/common/context';
+import type { ImageInspector } from '@muster/core/interfaces/containers';
 import type { UnitInspector } from '@muster/core/interfaces/inspector';
 import { TestBundleReplicas } from '../../../../api/src/testing/bundle-replicas.ts';
 import { KeptCopies } from '../../../../api/src/testing/kept-copies.ts';
@@ -66,6 +67,8 @@ export class CliCluster {
   backups: BackupStreamFactory | null = null;
   /** It counts after `restartServer`. */
   disk: LocalDisk | null = null;
+  /** It counts after `restartServer`. */
+  containers: ImageInspector | null = null;
 
   private constructor() {
     this.dir = mkdtempSync(path.join(tmpdir(), 'muster-cli-'));
@@ -105,6 +108,7 @@ export class CliCluster {
       keptFiles: this.kept,
       bundles: this.bundleReplicas.storeOf(machineId),
       ...(this.backups === null ? {} : { backups: this.backups }),
+      ...(this.containers === null ? {} : { containers: this.containers }),
       ...(this.disk === null ? {} : { disk: this.disk }),
     });
   }

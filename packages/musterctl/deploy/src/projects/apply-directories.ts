@@ -20,8 +20,8 @@ export async function applyDirectories(
   paths: readonly string[],
   options: ApplyOptions,
 ): Promise<void> {
-  const read = (mayBuild: boolean, mayDownload = mayBuild) =>
-    readDesiredProject(context, paths, { ...options, mayBuild, mayDownload });
+  const read = (mayBuild: boolean, mayDownload = mayBuild, skipsNewPins = false) =>
+    readDesiredProject(context, paths, { ...options, mayBuild, mayDownload, skipsNewPins });
   const isApproved = options.plan !== undefined;
   const cannotConfirm = !isApproved && options.yes !== true && !context.terminal.canPrompt;
   let planned = await read(!isApproved && !cannotConfirm, !isApproved);
@@ -34,7 +34,15 @@ export async function applyDirectories(
   // The approved plan may be a reader's, which has the real digests of all downloads.
   if (planned.toDownload?.size && (await acceptedBase(context, planned, options.plan)) === null)
     planned = await read(false, true);
-  await buildAndApply(context, planned, () => read(true), options);
+  // A reader's plan also lacks the pins of new tags, so it approves the tags.
+  const hasPins = planned.request.units?.some(({ file }) => file?.includes('\nPinnedImage='));
+  let lacksPins = false;
+  if (isApproved && hasPins && (await acceptedBase(context, planned, options.plan)) === null) {
+    const unpinned = await read(false, true, true);
+    lacksPins = (await acceptedBase(context, unpinned, options.plan)) !== null;
+    if (lacksPins) planned = unpinned;
+  }
+  await buildAndApply(context, planned, () => read(true), options, lacksPins);
   await printPublicKeys(context, planned.request, options);
 }
 
@@ -43,9 +51,10 @@ async function buildAndApply(
   planned: DesiredProject,
   readWithImages: () => Promise<DesiredProject>,
   options: ApplyOptions,
+  lacksPins: boolean,
 ): Promise<void> {
   const { plan: approved, ...others } = options;
-  const hasPlaceholders = planned.unbuilt?.size || planned.toDownload?.size;
+  const hasPlaceholders = lacksPins || planned.unbuilt?.size || planned.toDownload?.size;
   const base = hasPlaceholders ? await acceptedBase(context, planned, approved) : null;
   if (base === null) return applyProject(context, planned, options);
 

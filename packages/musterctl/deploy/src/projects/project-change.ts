@@ -26,6 +26,7 @@ import type { ProjectApplyRequest } from '@muster/protocol/bodies';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import type { BuildRequest, ProjectBuild } from '@muster/artifacts/builds/project-build';
 import { pinQuadletImages } from '@muster/artifacts/compose/unit-images';
+import type { PullOptions } from '@muster/artifacts/compose/unit-images';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { assertProtectedLikeProduction } from '@muster/artifacts/environments/check-cluster';
 import {
@@ -49,7 +50,7 @@ import type { PlanOptions } from './project-options.ts';
 export async function readDesiredProject(
   context: CommandContext,
   paths: readonly string[],
-  options: PlanOptions,
+  options: PlanOptions & PullOptions,
 ): Promise<DesiredProject> {
   const { terminal, connect } = context;
   const tree = diskFileReader(paths);
