@@ -47,6 +47,7 @@ const otherTexts: Exceptions = {
   'systemd/files/unit-files.ts': [1, 'the first line of a unit file, which is a stored format'],
   'systemd/manager/journal.ts': [4, "journalctl's errors"],
   'systemd/podman/adapt-service.ts': [1, 'a command that Quadlet has generated'],
+  'systemd/podman/describe-images.ts': [1, "podman's errors"],
   'systemd/podman/image-pulls.ts': [3, "podman's errors"],
   'systemd/dbus/bus-errors.ts': [1, "systemd's errors"],
   'web/live/journal.ts': [1, 'the output of Node.js after a crash'],

@@ -1,4 +1,3 @@
-import { imagePinsOf } from '../quadlet/pinned-images.ts';
 import { hostPathsInUnitFile } from '../files/host-paths.ts';
 import { mountLayoutOf } from '../files/mounts.ts';
 import { pathExpander } from '../files/paths.ts';
@@ -10,6 +9,7 @@ import {
 } from '../quadlet/file-names.ts';
 import type { QuadletUnitType } from '../quadlet/file-names.ts';
 import { dockerfileSourceOf, qualifiedImageName, splitArguments } from '../quadlet/images.ts';
+import { imagePinsOf } from '../quadlet/pinned-images.ts';
 import {
   declaredQuadletTypes,
   followQuadletRefs,

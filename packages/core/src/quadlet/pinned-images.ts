@@ -1,4 +1,3 @@
-import { xFilesSectionName } from '../files/bundle-section.ts';
 import { optionValues, tryParseUnitFile } from '../unit-file/parser.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { unquote } from './stored-text.ts';
@@ -59,7 +58,7 @@ export function withImagePins<T extends UnitOption>(
   // The result is the same whether the pins or the digests of bundles are written first.
   const end =
     kept.findLastIndex(({ section }) => section === 'X-Fleet') + 1 ||
-    kept.findLastIndex(({ section }) => section !== xFilesSectionName) + 1;
+    kept.findLastIndex(({ section }) => section !== 'X-Files') + 1;
   return kept.toSpliced(end, 0, ...added);
 }
 

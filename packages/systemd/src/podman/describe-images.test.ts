@@ -35,7 +35,9 @@ function machine({
       pulls.push(source);
       if (!hasImage) throw new ImagePullError('manifest unknown');
     },
-    track: async (_, pull) => void (await pull()),
+    track: async (_, pull) => {
+      await pull();
+    },
   };
   return { pulls, digest: async () => (await describeImages(store, query))[0]?.digest };
 }

@@ -85,3 +85,10 @@ test('nothing is pinned until the upgrade is finished', async () => {
   expect(await apply('--yes', 'units')).toMatchObject({ status: 0, err: '' });
   expect([await countPinnedFiles(), queries]).toEqual([0, 0]);
 });
+
+test('lint warns of a moving tag only outside of a project', async () => {
+  writeFiles(`${cli().dir}/units`, { 'a.container': container.replace(':1', ':latest') });
+  const warning = 'may be another image';
+  expect((await cli().musterctl('lint', 'units')).out).not.toContain(warning);
+  expect((await cli().musterctl('lint', 'units/a.container')).out).toContain(warning);
+});

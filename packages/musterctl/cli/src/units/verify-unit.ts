@@ -3,7 +3,10 @@ import { companionWarnings, onceJobMisuses } from '@muster/core/options/companio
 import type { CompanionUnit } from '@muster/core/options/companions';
 import { parseRequirements, unknownOptionWarnings } from '@muster/core/options/requirements';
 import { UnitFileSyntaxError } from '@muster/core/runtime/errors';
+import { tagsToPin } from '@muster/core/quadlet/choose-pins';
+import { withImagePins } from '@muster/core/quadlet/pinned-images';
 import { optionsWithLineNumbers, parseUnitFile } from '@muster/core/unit-file/parser';
+import type { UnitFile } from '@muster/core/unit-file/parser';
 import { reservedNameProblem } from '@muster/core/unit-file/reserved-names';
 import type { SystemdFinding } from '@muster/core/unit-file/systemd-findings';
 import { checkUnitName } from '@muster/core/unit-file/unit-name';
@@ -28,6 +31,7 @@ interface KnownOthers {
   readonly podmanRefusal?: string | undefined;
   /** Warnings that units which share a network or data may be placed on different machines. */
   readonly placementWarnings?: readonly string[] | undefined;
+  readonly isInProject?: boolean;
   readonly findUnit?: (name: string) => CompanionUnit | null;
 }
 
@@ -45,7 +49,10 @@ export function verifyUnit(name: string, text: string, others: KnownOthers = {})
   try {
     const located = [...optionsWithLineNumbers(text)];
     const file = parseUnitFile(text);
-    const { problems, warnings, systemdRefusals } = checkUnitFile(file, name);
+    const { problems, warnings, systemdRefusals } = checkUnitFile(
+      others.isInProject ? withStandInPins(name, file) : file,
+      name,
+    );
     const unknown = new Set(unknownOptionWarnings(file));
     const lineFor = (message: string): number | null => findLineOfMessage(message, located);
     const misuses = onceJobMisuses(file, name, (unit) => {
@@ -76,6 +83,13 @@ export function verifyUnit(name: string, text: string, others: KnownOthers = {})
     if (!(thrown instanceof UnitFileSyntaxError)) throw thrown;
     return [...nameErrors, errorFinding(thrown.line, thrown.reason)];
   }
+}
+
+/** A deploy pins the tags of a project, so they need no warning that they may move. */
+function withStandInPins(name: string, file: UnitFile): UnitFile {
+  const [tags] = tagsToPin([{ name, options: file.options }], new Map()).values();
+  const pins = tags?.map((tag) => ({ tag, digest: `sha256:${'0'.repeat(64)}`, restarts: false }));
+  return pins ? { options: withImagePins(file.options, pins) } : file;
 }
 
 export function errorFinding(line: number | null, message: string): LintFinding {

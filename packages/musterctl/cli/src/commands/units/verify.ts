@@ -323,6 +323,7 @@ async function verifySources(
         ? verifyUnit(name, content, {
             systemdFindings: systemdFindings?.get(name),
             findUnit,
+            isInProject: merged !== undefined,
             podmanRefusal: refusals.get(name),
             placementWarnings: [parted, split, ofDirectory].flatMap((each) => each.get(name) ?? []),
           }).concat(check(name, content))
