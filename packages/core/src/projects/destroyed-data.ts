@@ -3,7 +3,7 @@ import type { StickyPinWrite } from '../interfaces/unit-registry.ts';
 import type { StickyPin } from '../model/pin.ts';
 import { isUpgraded } from '../model/releases.ts';
 import type { Unit } from '../model/unit.ts';
-import { pinnedTagsIn } from '../quadlet/pinned-images.ts';
+import { pinnedImagesIn, pinnedTagsIn } from '../quadlet/pinned-images.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { parseUnitName, templateOrName } from '../unit-file/unit-name.ts';
 import { renamedUnitsOf } from './renamed-units.ts';
@@ -17,7 +17,8 @@ export function pinWriteBeforeDestroy(
   const pin = snapshot.pins.get(unit.name);
   if (pin === undefined) return [];
   const { data } = unitFactsIn(snapshot, unit.name, unit.hash);
-  const pinnedTags = pinnedTagsIn(snapshot.files.get(unit.hash));
+  const text = snapshot.files.get(unit.hash);
+  const pinnedTags = isUpgraded(snapshot) ? pinnedImagesIn(text) : pinnedTagsIn(text);
   const areTagsNoted = (pin.pinnedTags ?? []).join() === pinnedTags.join();
   const [heir] = isUpgraded(snapshot) ? renamedUnitsOf(snapshot, unit.name).sort() : [];
   const isNoted = pin.project === project && pin.data?.join() === data.join() && pin.heir === heir;
