@@ -14,6 +14,7 @@ import { ClientDrainController } from './act/drain-controller.ts';
 import type { ClientDrainOptions } from './act/drain-controller.ts';
 import { UnitFileComparer } from './act/file-comparison.ts';
 import { JobTracker } from './act/job-tracker.ts';
+import { timerSettingsOf } from './act/missed-runs.ts';
 import { NewUnitFastPath } from './act/new-unit-fast-path.ts';
 import type { AgentObserver } from './act/observer.ts';
 import {
@@ -401,6 +402,8 @@ export class Agent {
       if (source.reader === registry) controller?.setUnits(present, acceptedAt);
       else controller?.setOfflineUnits?.(present, source.reader);
     }
+    const timers = isOnHold ? [] : timerSettingsOf(present);
+    if (timers.length > 0) await systemd.configureTimers(timers);
     const mustStayUp = this.#healing.rule(present);
     const all = { ...facts, bootId, mustStayUp, acceptedAt, isOnHold };
     const tasks = this.#planner.tasks(present, all, source.plan);

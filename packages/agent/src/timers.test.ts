@@ -19,6 +19,8 @@ function scene() {
     wasJobRequested: () => false,
     stamp: () => host.timer.stamp,
     raiseStamp: async (_, stamp) => void (host.timer = { stamp }),
+    dueTimes: async () => [],
+    saveMissed: async () => undefined,
   };
   const pastRun = async () => ({ invocationId: 'i', result: 'timeout', exit: null });
   const options = { clock, systemd: { timers, pastRun } };

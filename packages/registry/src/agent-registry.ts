@@ -46,7 +46,7 @@ export class EtcdAgentRegistry implements AgentRegistry {
   readonly #changed = new Listeners();
   readonly #assignments = new Map<string, Assignment>();
   readonly #unreadable = new Set<string>();
-  /** The assigned units with `OnPartition=stop`. */
+  /** The assigned units that stop without a lease. */
   readonly #leaseBound = new Set<string>();
   #settings: OperatorMetadata | null = null;
   #maintenance: Maintenance | null = null;
@@ -254,7 +254,7 @@ export class EtcdAgentRegistry implements AgentRegistry {
     this.#leaseBound.delete(unit);
     if (assignment === undefined) this.#unreadable.add(unit);
     else if (assignment !== null) this.#assignments.set(unit, assignment);
-    if (assignment?.onPartition === 'stop') this.#leaseBound.add(unit);
+    if (assignment?.onPartition === 'stop' || assignment?.needsLease) this.#leaseBound.add(unit);
   }
 
   #putRelease(unit: string, stored: StoredKey | null): void {

@@ -16,6 +16,7 @@ import { problemFromError } from '../decide/states.ts';
 import type { AssignmentProblem } from '../decide/states.ts';
 import type { JobType, UnitTask } from '../decide/unit-task.ts';
 import type { CheckpointCache } from './checkpoints.ts';
+import { recordMissedRuns } from './missed-runs.ts';
 import type { AgentObserver } from './observer.ts';
 
 /** Closes the ports that the unit files and `Ports=auto` of this machine have. */
@@ -318,6 +319,7 @@ export class Applier {
       state.awaited.set(task.unit, { type: task.job, since, revision: task.revision });
       state.marksAtRequest.set(task.unit, fenced.get(task.unit) ?? null);
       try {
+        if (task.catchUp) await recordMissedRuns(this.#options, task.unit, task.catchUp);
         assertLeaseValid(task, state);
         await this.#requestJob(task);
       } catch (error) {
@@ -394,10 +396,10 @@ export class Applier {
  * have the unit by now.
  */
 function assertLeaseValid(
-  { isHealing, hasBegun }: UnitTask,
+  { isHealing, hasBegun, needsLease }: UnitTask,
   { isLeaseValid }: MutableAgentState,
 ): void {
-  if (isHealing || hasBegun === true || isLeaseValid()) return;
+  if ((isHealing && !needsLease) || hasBegun === true || isLeaseValid()) return;
   throw new StoreUnavailableError('the lease of this machine has ended since the task was decided');
 }
 

@@ -119,7 +119,8 @@ function isOrdinary(assignment: Assignment): boolean {
   const { role, desiredState, isLeaving, onPartition, run, backup, directories } = assignment;
   const isLaunched = role === 'holder' && desiredState === 'launched' && isLeaving !== true;
   const needsData = backup !== undefined || directories !== undefined;
-  return isLaunched && onPartition !== 'stop' && run === undefined && !needsData;
+  const isBound = onPartition === 'stop' || assignment.needsLease === true;
+  return isLaunched && !isBound && run === undefined && !needsData;
 }
 
 function isUnknown({ checkpoint, fileHash, loaded }: UnitInput): boolean {

@@ -32,7 +32,7 @@
  *   that has worked. A stop goes ahead without that, because it may be what frees a full /run.
  * - Without a valid lease, the assignment may have been withdrawn long ago. The agent then only
  *   finishes stops that have begun, and starts units with `Restart=always` that have gone down. It
- *   never starts one with `OnPartition=stop`.
+ *   never starts one with `OnPartition=stop`, or a timer that can fail over.
  * - Nothing is started while the machine shuts down.
  * - During the hold after a restore, no unit gets a task. Nor does a kept one later (`kept.ts`).
  */
@@ -95,7 +95,7 @@ function nextStep(input: UnitInput, facts: MachineFacts): UnitTask | null {
   const { unit, loaded } = input;
   const starts = startsUnit(job);
   const isBound = assignment.onPartition === 'stop';
-  const mayStart = !facts.isStopping && (facts.isLeaseValid || !isBound);
+  const mayStart = !facts.isStopping && (facts.isLeaseValid || !(isBound || assignment.needsLease));
   if (starts && !mayStart) return null;
 
   const checkpoint = checkpointAfter(input, assignment, facts, job);
@@ -109,13 +109,26 @@ function nextStep(input: UnitInput, facts: MachineFacts): UnitTask | null {
     resetsFailed: starts ? !isHealing && loaded !== null : clearsFailure(input, assignment, job),
     job,
     ...(assignment.isPaused === true && isTriggerUnit(unit) ? { stopsAlone: true } : {}),
-    ...(assignment.stamp !== undefined && starts ? { stamp: assignment.stamp } : {}),
+    ...(starts && timerStartFields(input, assignment, job)),
     epoch: isBound && (needsWrite || !keepsEpoch) ? fencingEpochOf(assignment, facts) : null,
     remove: false,
     checkpoint,
     isHealing,
     revision: assignment.modRevision,
     ...(starts && needsWrite && facts.fenced.has(unit) ? { wasFenced: true } : {}),
+  };
+}
+
+function timerStartFields(
+  { loaded }: UnitInput,
+  { stamp, catchUp, needsLease }: Assignment,
+  job: JobType | null,
+): Pick<UnitTask, 'stamp' | 'catchUp' | 'needsLease'> {
+  const startsAnew = job === 'restart' || !isRunningOrChanging(loaded);
+  return {
+    ...(stamp !== undefined && { stamp }),
+    ...(startsAnew && catchUp && { catchUp }),
+    ...(needsLease && { needsLease }),
   };
 }
 

@@ -3,6 +3,7 @@ import type { UnitCheckpoint } from '@muster/core/interfaces/local-state';
 import type { JobEnd, LoadedUnit } from '@muster/core/interfaces/systemd';
 import type { Assignment } from '@muster/core/model/assignment';
 import type { JobRunMark } from '@muster/core/model/job-run';
+import type { TimerCatchUp } from '@muster/core/model/timer';
 import type { Revision } from '@muster/core/model/unit';
 import type { KeptUnitInfo } from '@muster/core/model/unit-state';
 
@@ -72,6 +73,10 @@ export interface UnitTask {
   readonly stopsAlone?: true;
   /** When the timer last triggered on any machine. It is set only if the task starts a timer. */
   readonly stamp?: number;
+  /** As in the assignment. It is set only if the task starts a timer anew. */
+  readonly catchUp?: TimerCatchUp;
+  /** The task starts a timer that must not start without the lease, not even for healing. */
+  readonly needsLease?: true;
   /** `MUSTER_EPOCH` for the unit's next start, or null to set none. */
   readonly epoch: Revision | null;
   /** The epoch is set although the task neither writes nor starts the unit. */

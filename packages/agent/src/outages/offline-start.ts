@@ -55,14 +55,14 @@ export function planOfflineUnitStart(input: UnitInput, facts: MachineFacts): Uni
   const answers = checkpoint?.answers ?? 0;
   const isOfAnother = answers !== 0 && answers !== assignment.modRevision;
   if (isOfAnother) return null;
-  // `mayStartOffline` excludes units with `OnPartition=stop`, so the missing lease does not matter.
+  // `mayStartOffline` excludes the units that need the lease.
   const task = planUnitTask(input, { ...facts, isLeaseValid: true });
   return task === null || task.job === null || task.job === 'start' ? task : null;
 }
 
 /** Returns whether the unit may be started even though another machine may have it by now. */
-function mayStartOffline({ role, isLeaving, onPartition }: Assignment): boolean {
-  return role === 'holder' && isLeaving !== true && onPartition === undefined;
+function mayStartOffline({ role, isLeaving, onPartition, needsLease }: Assignment): boolean {
+  return role === 'holder' && isLeaving !== true && onPartition === undefined && !needsLease;
 }
 
 const checkEveryMs = 1_000;

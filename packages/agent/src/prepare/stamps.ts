@@ -11,8 +11,11 @@ export interface TimerStampOptions {
 
 /** Tells systemd, before a timer starts, when it has last triggered on any machine. */
 export function timerStampProvider({ clock, systemd }: TimerStampOptions): Provider {
-  const need = ({ unit, stamp }: UnitTask): PreparationStep | null => {
-    if (stamp === undefined) return null;
+  const need = ({ unit, stamp: reported = 0, catchUp }: UnitTask): PreparationStep | null => {
+    // Only `Persistent=yes` makes up for a time at which a user had stopped the timer.
+    const since = catchUp?.limitMs === undefined ? 0 : Math.min(catchUp.since, clock.now() - 1);
+    const stamp = Math.max(reported, since);
+    if (stamp === 0) return null;
     return async ({ signal }) => {
       // systemd ignores a stamp in the future, and would trigger for the same time again.
       while (clock.now() <= stamp) {
@@ -28,7 +31,7 @@ export function timerStampProvider({ clock, systemd }: TimerStampOptions): Provi
     };
   };
   return {
-    mayBeNeeded: (text) => text.includes('\nPersistent='),
+    mayBeNeeded: (text) => text.includes('\nPersistent=') || text.includes('\nOnCalendar='),
     need,
     needForWritten: need,
     expires: true,

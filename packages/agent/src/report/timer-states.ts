@@ -55,7 +55,7 @@ export class TimerTriggerTracker {
       const known = this.#known.get(unit);
       const isQuiet = known !== undefined && !ended.has(unit);
       if (isQuiet && this.#isCurrent(known, input, all.get(known.job))) return;
-      const reading = await this.#options.systemd.timers.read(unit);
+      const reading = await this.#read(input);
       if (reading === null) return;
       const { job } = reading;
       const isSameUnit = known?.input.checkpoint?.incarnation === input.checkpoint?.incarnation;
@@ -69,6 +69,17 @@ export class TimerTriggerTracker {
       this.#known.set(unit, { state, job, input, jobInput: all.get(job) });
     };
     await Promise.all(timers.map(read));
+  }
+
+  /** Also keeps the stamp where systemd does not: with `Persistent=no`, or before its first trigger. */
+  async #read({ unit, assignment }: UnitInput): Promise<SystemdTimerStatus | null> {
+    const { timers } = this.#options.systemd;
+    const reading = await timers.read(unit);
+    if (reading === null || assignment?.catchUp?.limitMs === undefined) return reading;
+    const known = Math.max(reading.last ?? 0, assignment.stamp ?? 0);
+    // A full disk must not keep the states from being reported, and `last` has the trigger too.
+    if (known > 0) await timers.raiseStamp(unit, known).catch(() => undefined);
+    return { ...reading, stamp: reading.stamp ?? timers.stamp(unit) };
   }
 
   async #previousRun(
@@ -109,9 +120,11 @@ function isAlike(a: UnitInput | undefined, b: UnitInput | undefined): boolean {
 
 /** Merges a new reading of a timer with the previous one, to keep what systemd has forgotten. */
 function nextState(before: TimerState, reading: SystemdTimerStatus, input: UnitInput): TimerState {
-  const { stamp } = reading;
+  const { stamp, missed } = reading;
+  const { stamp: assigned = 0, catchUp } = input.assignment ?? {};
+  const ownStamp = Math.max(assigned, catchUp?.since ?? 0, missed?.until ?? 0);
   // If the timer triggered just before it was stopped, only its stamp file shows that.
-  const hasFired = (stamp ?? 0) > Math.max(before.stamp ?? Infinity, input.assignment?.stamp ?? 0);
+  const hasFired = (stamp ?? 0) > Math.max(before.stamp ?? Infinity, ownStamp);
   const last = reading.last ?? (hasFired ? stamp : before.last);
   const at = Math.max(reading.run?.at ?? before.run?.at ?? 0, last ?? 0);
   // Keep a known result, because `systemctl reset-failed` would turn it into a success.
@@ -125,5 +138,6 @@ function nextState(before: TimerState, reading: SystemdTimerStatus, input: UnitI
     last,
     next: input.loaded?.subState === 'waiting' ? next : undefined,
     run: at === 0 ? undefined : run,
+    ...(missed && { missed }),
   };
 }

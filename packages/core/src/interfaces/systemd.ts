@@ -1,7 +1,7 @@
 import type { ProcessExit } from '../model/exit-status.ts';
 import type { JobRunMark } from '../model/job-run.ts';
 import type { LeaseDeadlines } from '../model/lease-term.ts';
-import type { TimerState } from '../model/timer.ts';
+import type { MissedRuns, TimerState } from '../model/timer.ts';
 import type { Revision } from '../model/unit.ts';
 import type { Unsubscribe } from '../runtime/clock.ts';
 import type { AutoPortFiles } from './unit-ports.ts';
@@ -150,6 +150,11 @@ export interface Systemd {
   shortenLease(deadlines: LeaseDeadlines): Promise<void>;
   /** Returns the own units with `OnPartition=stop`. */
   leaseBoundUnits(): Promise<ReadonlySet<string>>;
+  /**
+   * Brings the settings of own timers up to date. They take effect with `writeFile` if there is no
+   * file yet, last until `removeFile`, and may need a reload. A failed write is only logged.
+   */
+  configureTimers(timers: readonly TimerSettings[]): Promise<void>;
   /** Sets MUSTER_EPOCH in the environment of a lease-bound unit, from its next start on. */
   setEpoch(name: string, epoch: Revision): Promise<void>;
   /**
@@ -184,6 +189,15 @@ export interface Systemd {
   onChange(listener: () => void): Unsubscribe;
 }
 
+/** What muster adds to a timer without changing its file. */
+export interface TimerSettings {
+  readonly name: string;
+  /** The timer is stopped and marked as fenced at `stopAt`. Units that depend on it run on. */
+  readonly needsLease: boolean;
+  /** The timer gets `Persistent=yes`. */
+  readonly addsPersistent: boolean;
+}
+
 /** A timer as systemd reports it. Stopping it erases its triggers and a successful last run. */
 export interface SystemdTimerStatus extends TimerState {
   /** The unit that the timer starts. */
@@ -200,4 +214,11 @@ export interface SystemdTimers {
   stamp(name: string): number | undefined;
   /** Sets the stamp file, unless it is newer. systemd reads it when the timer starts. */
   raiseStamp(name: string, at: number): Promise<void>;
+  /**
+   * Returns the next two times of `OnCalendar=` after a time, or fewer if there are no more. Null if
+   * this machine lacks systemd-analyze.
+   */
+  dueTimes(name: string, after: number): Promise<readonly number[] | null>;
+  /** Saves missed runs on disk. `read` returns them until the timer's file is removed. */
+  saveMissed(name: string, missed: MissedRuns): Promise<void>;
 }

@@ -1,5 +1,6 @@
 import type { BackupGroup } from './backup-group.ts';
 import type { JobRun } from './job-run.ts';
+import type { TimerCatchUp } from './timer.ts';
 import type { DesiredState, Revision } from './unit.ts';
 
 /**
@@ -71,6 +72,13 @@ export interface Assignment {
   readonly run?: JobRun | null;
   /** A timer's `TimerHistory.stamp` at the time of this write. Later triggers do not update it. */
   readonly stamp?: number;
+  /** Only a launched calendar timer that is not global has it. */
+  readonly catchUp?: TimerCatchUp;
+  /**
+   * The timer can fail over, so it stops while this machine has no lease. Unlike `onPartition`, this
+   * does not stop other units, and the leader does not wait for it.
+   */
+  readonly needsLease?: true;
   /** The backup that covers the unit. The agent does not start it without these data. */
   readonly backup?: BackupGroup;
   /** Without `backup`: the unit's directories. The agent does not start it if their data are gone. */

@@ -36,6 +36,24 @@ export interface SnapshotSummary {
   readonly newer?: NewerSnapshot | undefined;
 }
 
+/** Which runs a calendar timer makes up for when it starts. */
+export interface TimerCatchUp {
+  /** When a user last changed the timer, in ms since the epoch. Earlier times were not missed. */
+  readonly since: number;
+  /** How late a run may be. It is 0 for `Persistent=no`, and absent for `Persistent=yes`. */
+  readonly limitMs?: number | undefined;
+}
+
+/** A span in which a timer was due and did not run. Times are in ms since the epoch. */
+export interface MissedRuns {
+  /** The first time at which it was due. */
+  readonly from: number;
+  /** When it was started again. */
+  readonly until: number;
+  /** Whether the last of its times was made up for. The earlier ones never are. */
+  readonly isMadeUp: boolean;
+}
+
 /** A timer's state on one machine. Times are in ms since the epoch, by that machine's clock. */
 export interface TimerState {
   /** The time of systemd's `Persistent=` stamp file: the last trigger, or else the first start. */
@@ -45,12 +63,14 @@ export interface TimerState {
   readonly run?: TimerJobRun | undefined;
   /** The run before `run`. It is reported only while `run` is still running. */
   readonly previous?: TimerJobRun | undefined;
+  /** The latest span of missed runs. */
+  readonly missed?: MissedRuns | undefined;
   /** Only the timers of backups have it. */
   readonly snapshots?: SnapshotSummary | undefined;
 }
 
 /** The latest trigger and run of a timer, merged from the reports of all machines. */
-export interface TimerHistory extends Pick<TimerState, 'stamp' | 'last' | 'snapshots'> {
+export interface TimerHistory extends Pick<TimerState, 'stamp' | 'last' | 'missed' | 'snapshots'> {
   /** The create revision of `unit/<name>`. */
   readonly incarnation: Revision;
   /** When the last successful run began. It is kept only for the timers of backups. */
@@ -97,6 +117,7 @@ export function sameTimer(a: TimerState | undefined, b: TimerState | undefined):
     a?.stamp === b?.stamp &&
     a?.last === b?.last &&
     a?.next === b?.next &&
+    a?.missed?.until === b?.missed?.until &&
     a?.run?.at === b?.run?.at &&
     a?.run?.result === b?.run?.result &&
     a?.snapshots?.listedAt === b?.snapshots?.listedAt

@@ -53,6 +53,7 @@ export const clusterProblemCodes = [
   'unit-skipped',
   'job-hanging',
   'job-failed',
+  'job-missed',
   'unit-pending',
   'instances-missing',
   'move-unfinished',

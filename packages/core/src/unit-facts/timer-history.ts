@@ -52,11 +52,15 @@ export function mergeTimerHistory(
   const [snapshots] = [before?.snapshots, ...states.map(({ timer }) => timer?.snapshots)]
     .flatMap((each) => (each === undefined || each.listedAt > limit ? [] : each))
     .sort((a, b) => b.listedAt - a.listedAt);
+  const [missed] = [before?.missed, ...states.map(({ timer }) => timer?.missed)]
+    .flatMap((each) => (each === undefined || each.until > limit ? [] : each))
+    .sort((a, b) => b.until - a.until);
   return {
     incarnation,
     stamp,
     last,
     run,
+    ...(missed && { missed }),
     ...(lastFailure && { lastFailure }),
     ...(longestRun && { longestRun }),
     ...(lastSuccess !== undefined && { lastSuccess }),

@@ -140,6 +140,8 @@ export function encodeAssignment(a: Omit<Assignment, 'modRevision'>, nonce: stri
     wasUp: a.wasUp,
     volumeCheck: a.volumeCheck,
     stamp: a.stamp,
+    catchUp: a.catchUp,
+    needsLease: a.needsLease,
     backup: a.backup,
     directories: a.directories,
     run: a.run ?? undefined,
@@ -173,9 +175,13 @@ export function parseAssignment(
       ...(credentialRevision === undefined ? {} : { credentialRevision }),
       // An unknown value from a later version is treated as absent.
       ...(f.optionalText('onPartition') === 'stop' ? { onPartition: 'stop' } : {}),
-      ...f.marks('isLeaving', 'isPaused'),
+      ...f.marks('isLeaving', 'isPaused', 'needsLease'),
       ...f.optionalTexts('restartOf'),
       ...f.optionalCounts('stamp'),
+      ...f.optionalPart('catchUp', (part) => ({
+        since: part.count('since'),
+        ...part.optionalCounts('limitMs'),
+      })),
       ...f.optionalPart('backup', (group) => ({
         unit: group.text('unit'),
         project: group.text('project'),

@@ -1,5 +1,6 @@
 import { parseProcessExit } from '@muster/core/model/exit-status';
 import type {
+  MissedRuns,
   NewerSnapshot,
   SnapshotSummary,
   TimerRecord,
@@ -32,6 +33,10 @@ const snapshots = field.optional(
   }),
 );
 
+const missed = field.optional(
+  field.object<MissedRuns>({ from: field.count, until: field.count, isMadeUp: field.flag }),
+);
+
 export const { encode: encodeTimer, parse: parseTimer } = singletonCodec<TimerRecord>({
   incarnation: field.count,
   stamp: field.optional(field.count),
@@ -40,6 +45,7 @@ export const { encode: encodeTimer, parse: parseTimer } = singletonCodec<TimerRe
   run: field.optional(field.object(locatedRunFields)),
   lastFailure: field.optional(field.object(locatedRunFields)),
   longestRun: field.optional(field.object(runFields)),
+  missed,
   snapshots,
 });
 
@@ -49,5 +55,6 @@ export const timerStateFields: field.FieldReaderTable<TimerState> = {
   next: field.optional(field.count),
   run: field.optional(field.object(runFields)),
   previous: field.optional(field.object(runFields)),
+  missed,
   snapshots,
 };

@@ -29,6 +29,7 @@ import { fileChangeNeedsRestart, withAssignedFileHash } from '../model/rolling-u
 import { copyKey } from '../hosts/copy-key.ts';
 import { newFailoverHistory } from './failover-history.ts';
 import { decideJobRuns, isSameJobRun } from './runs.ts';
+import { timerFieldsFor } from './timer-fields.ts';
 import { withVolumeCheck } from './volume-check.ts';
 import { latestCredentialRevision } from '../model/credential-index.ts';
 import { stickyPinOf } from '../constraints/sticky.ts';
@@ -245,6 +246,7 @@ export function assignmentFor(
     ...(backup === undefined ? {} : { backup }),
     ...(directories.length === 0 ? {} : { directories }),
   };
+  Object.assign(next, timerFieldsFor(model, unit, next, stored));
   const credentialRevision = credentialRevisionFor(model, next, stored, hasCredentialTurn);
   return credentialRevision === 0 ? next : { ...next, credentialRevision };
 }
@@ -310,6 +312,9 @@ export function sameAssignment(a: Assignment | undefined, b: Next): boolean {
     a.onPartition === b.onPartition &&
     a.isLeaving === b.isLeaving &&
     a.isPaused === b.isPaused &&
+    a.needsLease === b.needsLease &&
+    a.catchUp?.since === b.catchUp?.since &&
+    a.catchUp?.limitMs === b.catchUp?.limitMs &&
     a.directories?.join() === b.directories?.join() &&
     isSameBackupGroup(a.backup, b.backup)
   );

@@ -12,7 +12,7 @@ import { upToDateState } from '../hosts/unit-status.ts';
  * - The unit has `OnPartition=stop`, or a renamed unit waits for its data.
  * - The machine has not answered yet, so there is no state whose removal would show the stop.
  * - Only that machine can report the end of an open run of a job with `Once=yes`, the last trigger
- *   of a timer with `Persistent=`, or the result of a timer's job.
+ *   of a timer with a stamp, or the result of a timer's job.
  */
 export function mustAwaitStopReport(plan: PlanState, stored: Assignment): boolean {
   const { model } = plan;

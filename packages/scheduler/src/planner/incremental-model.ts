@@ -17,6 +17,8 @@ import { currentProjectRevision } from '@muster/core/projects/pending-writes';
 import { keptCopiesOf } from '@muster/core/status/kept-copies';
 import { templateOf } from '@muster/core/unit-file/unit-name';
 import { keptSinceRestoreReason } from '../model/kept-units.ts';
+import { canFailOver } from '../model/failover-timers.ts';
+import { hasSeveralMachines } from '../placement/timer-fields.ts';
 import { isSettled } from './is-settled.ts';
 import { hasCopyAwaitingTurn, withAssignedFileHash } from '../model/rolling-units.ts';
 import {
@@ -85,6 +87,11 @@ export class IncrementalModel {
   readonly #statefulFollowers = new Set<string>();
   #followed: ReadonlySet<string> = new Set();
   #isUpgraded = false;
+  /** Whether another machine could take each timer. Undefined until that has been computed. */
+  readonly #timers = new Map<string, boolean | undefined>();
+  /** Whether a unit was read in this update, which can change what a timer follows. */
+  #hasReadUnit = false;
+  #hasSeveralMachines = false;
   readonly #credentials = new CredentialIndex();
   #limits: LimitsByProject = new Map();
   /** The result of `backupGroupsOf` for each project. */
@@ -145,6 +152,7 @@ export class IncrementalModel {
     for (const name of this.#affinity.refresh()) this.#markDirty(name);
     for (const name of this.#dirtyFailures) this.#readKept(snapshot, name);
     const model = this.#model(snapshot);
+    this.#readTimers(model);
     this.#updateSettled(model);
     return model;
   }
@@ -200,6 +208,19 @@ export class IncrementalModel {
     const followers = this.#isUpgraded ? this.#statefulFollowers : [];
     this.#followed = unitsFollowedBy(followers, (name) => this.#affinity.of(name));
     for (const name of this.#followed.symmetricDifference(before)) this.#readUnit(snapshot, name);
+  }
+
+  /** `Assignment.needsLease` depends on the number of machines, and on units far from the timer. */
+  #readTimers(model: Model): void {
+    const isSeveral = hasSeveralMachines(model);
+    if (!this.#hasReadUnit && isSeveral === this.#hasSeveralMachines) return;
+    this.#hasReadUnit = false;
+    this.#hasSeveralMachines = isSeveral;
+    for (const [name, before] of this.#timers) {
+      const isMovable = isSeveral && canFailOver(model, name);
+      if (isMovable !== before) this.#dirty.add(name);
+      this.#timers.set(name, isMovable);
+    }
   }
 
   #readPolicy({ policy }: ClusterSnapshot): void {
@@ -306,6 +327,9 @@ export class IncrementalModel {
 
   #readUnit(snapshot: ClusterSnapshot, name: string): void {
     const unit = snapshot.units.get(name);
+    this.#hasReadUnit = true;
+    if (unit === undefined) this.#timers.delete(name);
+    else if (name.endsWith('.timer')) this.#timers.set(name, undefined);
     this.#affinity.setWanted(name, unit !== undefined && unit.desiredState !== 'inactive');
     const template = templateOf(name);
     if (template !== null) this.#instances.set(template, name, unit !== undefined);

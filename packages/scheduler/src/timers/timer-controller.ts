@@ -21,7 +21,7 @@ interface TimerRecordWrites {
   readonly wakeAt: number | null;
 }
 
-/** An active timer without `Persistent=` is stored at most this often. */
+/** An active timer without a stamp is stored at most this often. */
 const restMs = 60_000;
 /** The retry delay of a write. Before that, the snapshot may just not show it yet. */
 const retryMs = 2_000;
@@ -96,9 +96,15 @@ export class TimerController {
   /** Adds each timer's last trigger time to its assignments, as of the last call of `decide`. */
   stamped(changes: readonly PlacementChange[]): readonly PlacementChange[] {
     return changes.map((change) => {
-      const stamp = this.#histories.get(change.unit)?.stamp;
-      if (stamp === undefined) return change;
-      return { ...change, assign: change.assign.map((each) => ({ ...each, stamp })) };
+      const history = this.#histories.get(change.unit);
+      if (history === undefined) return change;
+      const assign = change.assign.map((each) => {
+        // A timer that has run without `catchUp`, as before an upgrade, has triggers but no stamp.
+        const last = each.catchUp === undefined ? undefined : history.last;
+        const stamp = Math.max(history.stamp ?? 0, last ?? 0);
+        return stamp === 0 ? each : { ...each, stamp };
+      });
+      return { ...change, assign };
     });
   }
 }

@@ -180,6 +180,21 @@ export function describeLeaseContract(name: string, make: () => Promise<SystemdC
       expect(await seen.endOf('tick.timer', 'start')).toBe('dependency');
     });
 
+    test('a timer that needs the lease ends with it, and a job that is part of it runs on', async () => {
+      const job = `[Unit]\nPartOf=roaming.timer\n${service('ExecStart=/bin/sleep infinity')}`;
+      await hold(minuteMs);
+      expect(await startBound('roaming.service', job)).toBe('done');
+      const settings = { name: 'roaming.timer', needsLease: true, addsPersistent: true };
+      await systemd.configureTimers([settings]);
+      expect(await startBound('roaming.timer', '[Timer]\nOnCalendar=2199-01-01\n')).toBe('done');
+      await hold(0, minuteMs);
+      await seen.becomes('roaming.timer', 'unloaded|inactive/dead');
+      expect([...(await systemd.fenced()).keys()]).toEqual(['roaming.timer']);
+      await seen.becomes('roaming.service', 'active/running');
+      await seen.becomes('muster-lease.service', 'unloaded|inactive/dead|failed/failed');
+      await systemd.removeFile('roaming.timer');
+    });
+
     test('kill ends all processes of a unit, and does nothing if the unit is not running', async () => {
       await hold(minuteMs);
       expect(await startBound('killed.service')).toBe('done');

@@ -25,13 +25,13 @@ export function observe(systemd: Systemd) {
         },
         () => ({ unit, type, ends }),
       ),
-    /** Waits for a state such as `active/running`. `unloaded`: systemd has unloaded the unit. */
+    /** Waits for a state such as `active/running`, or one of `a|b`. `unloaded`: systemd has unloaded the unit. */
     becomes: (name: string, state: string): Promise<string> =>
       eventually(
         async () => {
           const unit = await find(name);
           last = unit === undefined ? 'unloaded' : `${unit.activeState}/${unit.subState}`;
-          return last === state ? state : null;
+          return state.split('|').includes(String(last)) ? state : null;
         },
         () => ({ name, wanted: state, last }),
       ),

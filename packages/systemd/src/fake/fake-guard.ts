@@ -13,6 +13,7 @@ export class FakeGuard {
   readonly #clock: Clock;
   readonly #units: FakeUnits;
   readonly #fenced = new Map<string, number>();
+  readonly #timers = new Set<string>();
   /** The number of marks so far. Each mark gets the next number. */
   #marks = 0;
   #deadlines: LeaseDeadlines | null = null;
@@ -53,8 +54,20 @@ export class FakeGuard {
     for (const name of names) this.#mark(name);
   }
 
+  setTimer(name: string, isGuarded: boolean): void {
+    if (!isGuarded) return void this.#timers.delete(name);
+    this.#timers.add(name);
+    if (!this.#isHung && this.#units.get(name)?.activeState === 'active') this.#start();
+  }
+
+  /** Whether the unit ends with the lease. */
+  stops(name: string, text: string): boolean {
+    return this.#timers.has(name) || isLeaseBound(name, text);
+  }
+
   /** Whether a unit can start now. If it is lease-bound, this starts the guard. */
   admits(unit: FakeUnit): boolean {
+    if (!this.#isHung && this.#timers.has(unit.name)) this.#start();
     if (this.#isHung || !isLeaseBound(unit.name, unit.text)) return true;
     if (this.#remainingMs('stopAt') <= 0) return false;
     this.#start();
@@ -89,6 +102,7 @@ export class FakeGuard {
   clear(): void {
     this.#deadlines = null;
     this.#fenced.clear();
+    this.#timers.clear();
   }
 
   #mark(unit: string): void {
@@ -133,6 +147,6 @@ export class FakeGuard {
     return this.#units
       .all()
       .filter(({ activeState }) => activeState !== 'inactive' && activeState !== 'failed')
-      .filter(({ name, text }) => isLeaseBound(name, text));
+      .filter(({ name, text }) => this.stops(name, text));
   }
 }

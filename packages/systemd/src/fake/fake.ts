@@ -5,6 +5,7 @@ import type {
   InvocationTimes,
   InvocationResult,
   Systemd,
+  TimerSettings,
 } from '@muster/core/interfaces/systemd';
 import type { JobRunMark } from '@muster/core/model/job-run';
 import type { LeaseDeadlines } from '@muster/core/model/lease-term';
@@ -19,7 +20,7 @@ import { FakeHostUnits } from './fake-host-units.ts';
 import { FakeLinks } from './fake-links.ts';
 import type { FakeObserver, RequestedJob } from './fake-observer.ts';
 import { FakePorts } from './fake-ports.ts';
-import { fakeTimers } from './fake-timers.ts';
+import { FakeTimers } from './fake-timers.ts';
 import { runOf, timesOf } from './fake-unit.ts';
 import type { FakeUnit } from './fake-unit.ts';
 import { FakeUnits } from './fake-units.ts';
@@ -32,7 +33,7 @@ import type { UnitScript } from './unit-script.ts';
  */
 export class FakeSystemd implements Systemd {
   readonly ports = new FakePorts((name) => this.peek(name)?.activeState === 'active');
-  readonly timers = fakeTimers();
+  readonly timers: FakeTimers;
   readonly #units: FakeUnits;
   readonly #files = new Map<string, { readonly hash: string; text: string }>();
   readonly #hostUnits = new FakeHostUnits();
@@ -50,9 +51,18 @@ export class FakeSystemd implements Systemd {
 
   constructor(clock: Clock, observer: FakeObserver | null = null) {
     this.#observer = observer;
+    this.timers = new FakeTimers({
+      clock,
+      textOf: (name) => this.#textOf(name),
+      peek: (name) => this.peek(name),
+      startJob: (name) => void (this.#units.find(name) && this.startByHost(name)),
+    });
     this.#units = new FakeUnits({
       clock,
-      onState: (name, activeState) => observer?.state(name, activeState),
+      onState: (name, activeState) => {
+        this.timers.stateChanged(name, activeState);
+        observer?.state(name, activeState);
+      },
       onRun: (name, text) => observer?.ran?.(name, text),
       textOf: (name) => this.#textOf(name),
       linkedTo: (name) => this.#links.linkedTo(name),
@@ -157,7 +167,8 @@ export class FakeSystemd implements Systemd {
     this.#units.forgetAll();
     this.#guard.end();
     const inRun = [this.#files, this.#links, this.#guard, this.#epochs, this.#units.marks];
-    if (!isSoft) for (const kept of [...inRun, this.ports.byUnit]) kept.clear();
+    if (!isSoft)
+      for (const kept of [...inRun, this.ports.byUnit, this.timers.persistent]) kept.clear();
     this.#isStopping = false;
     for (const [name, kind] of this.#hostUnits) this.addHostUnit(name, kind);
     this.#change();
@@ -251,6 +262,15 @@ export class FakeSystemd implements Systemd {
     return new Set(bound.map(([name]) => name));
   }
 
+  async configureTimers(timers: readonly TimerSettings[]): Promise<void> {
+    this.#answer();
+    for (const { name, needsLease, addsPersistent } of timers) {
+      if (addsPersistent) this.timers.persistent.add(name);
+      else this.timers.persistent.delete(name);
+      this.#guard.setTimer(name, needsLease);
+    }
+  }
+
   async setEpoch(name: string, epoch: Revision): Promise<void> {
     if ((await this.leaseBoundUnits()).has(name)) this.#epochs.set(name, epoch);
   }
@@ -317,7 +337,7 @@ export class FakeSystemd implements Systemd {
     const taken = this.#takenAlias(name, links);
     if (taken !== null) return { type: 'refused', reason: taken };
     if (this.#files.get(name)?.text !== file.text) this.#files.set(name, { ...file });
-    if (!isLeaseBound(name, file.text)) this.#guard.fenced.delete(name);
+    if (!this.#guard.stops(name, file.text)) this.#guard.fenced.delete(name);
     await this.setEpoch(name, file.epoch ?? 0);
     this.#links.set(name, links);
     return { type: 'written' };
@@ -327,6 +347,9 @@ export class FakeSystemd implements Systemd {
     this.#files.delete(name);
     this.#epochs.delete(name);
     this.#guard.fenced.delete(name);
+    this.#guard.setTimer(name, false);
+    this.timers.persistent.delete(name);
+    this.timers.missed.delete(name);
     this.#links.set(name, []);
     this.#units.marks.set(name, null);
   }

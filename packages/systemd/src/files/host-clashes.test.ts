@@ -134,3 +134,8 @@ test('the drop-in of a restore is no clash, but another one beside it is', () =>
   put('etc/systemd/system/shop-db.service.d/user.conf');
   expect(found()).toContain('shop-db.service.d');
 });
+
+test('the drop-in that muster gives a timer is no clash', () => {
+  put('run/systemd/system/shop-job.timer.d/muster-persistent.conf');
+  expect(findUnitWithProjectPrefix('shop', ['shop-job.timer'], root)).toBeNull();
+});

@@ -10,7 +10,7 @@ import { unitOwnedDirectories } from '@muster/core/confinement/sandbox';
 import { tryParseUnitFile } from '@muster/core/unit-file/parser';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
 import { healthCheckUnitPrefix, execUnitNamePrefix } from '../dbus/unit-names.ts';
-import { readManagedUnitFile } from './unit-files.ts';
+import { persistentDropInName, readManagedUnitFile } from './unit-files.ts';
 
 /* A confined project owns all names with its prefix, but the host may already use such names. */
 
@@ -42,7 +42,7 @@ export function findUnitWithProjectPrefix(
     (path) =>
       isTaken(basename(path, '.d')) &&
       readManagedUnitFile(path) === null &&
-      !hasOnlyRestoreGuard(path),
+      !hasOnlyOwnDropIns(path),
   );
   if (found === undefined) return null;
   if (!hasProjectPrefix(project, basename(found)))
@@ -60,12 +60,11 @@ export function findHostUnit(units: readonly string[], root = '/'): string | nul
   return `this machine has ${found} of its own, whose journal only an admin may read`;
 }
 
-/** `musterctl data restore` keeps units from starting with this drop-in, which locks.sh writes. */
-function hasOnlyRestoreGuard(path: string): boolean {
-  return (
-    path.endsWith('.service.d') &&
-    pathsIn(path).every((file) => basename(file) === 'muster-data-restore.conf')
-  );
+/** `musterctl data restore` keeps units from starting with a drop-in, which locks.sh writes. */
+function hasOnlyOwnDropIns(path: string): boolean {
+  const hasOnly = (name: string): boolean => pathsIn(path).every((file) => basename(file) === name);
+  if (path.endsWith('.timer.d')) return hasOnly(persistentDropInName);
+  return path.endsWith('.service.d') && hasOnly('muster-data-restore.conf');
 }
 
 /** Returns an error message if systemd would hand a directory of the host to the project. */

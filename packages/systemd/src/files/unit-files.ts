@@ -1,18 +1,21 @@
 import {
   closeSync,
+  existsSync,
   lstatSync,
   mkdirSync,
   openSync,
   readFileSync,
   readSync,
   readdirSync,
+  rmSync,
+  rmdirSync,
   unlinkSync,
   utimesSync,
 } from 'node:fs';
 import type { Stats } from 'node:fs';
 import { join } from 'node:path';
 import type { UnitFileWriteResult } from '@muster/core/interfaces/systemd';
-import { UnitFileSyntaxError } from '@muster/core/runtime/errors';
+import { succeeds, UnitFileSyntaxError } from '@muster/core/runtime/errors';
 import { readInstallSection } from '@muster/core/unit-file/install-section';
 import type { InstallLink, MachineSpecifiers } from '@muster/core/unit-file/install-section';
 import { findRefuseManual } from '@muster/core/unit-file/manual-jobs';
@@ -28,7 +31,7 @@ import {
   leaseGuardUnitName,
 } from './lease-binding.ts';
 import { readHostnameAndId } from './locations.ts';
-import { CannotWriteError, replaceFile } from './replace-file.ts';
+import { CannotWriteError, replaceFile, withWriteErrorPath } from './replace-file.ts';
 import { addPortEnvFile, portFileHeader } from './port-files.ts';
 import { addOnceGuardLines, onceGuardHeader } from './run-marks.ts';
 
@@ -37,6 +40,9 @@ const markerLine = (hash: string): string =>
   `# Written by muster, do not edit: it will be overwritten. sha1=${hash}\n`;
 /** The prefix of temporary files, which systemd ignores because of the leading dot. */
 const temporaryPrefix = '.muster-tmp-';
+
+/** The drop-in that makes systemd keep a timer's stamp, and make up for a run when it starts. */
+export const persistentDropInName = 'muster-persistent.conf';
 
 interface FileState {
   readonly stamp: string;
@@ -166,7 +172,29 @@ export class ManagedUnitFiles {
     return { type: 'written' };
   }
 
+  /**
+   * Adds or removes a timer's `Persistent=yes`. The removal needs no reload, because it comes with a
+   * new unit file or a stop.
+   */
+  setPersistent(name: string, isPersistent: boolean, isLoaded = false): void {
+    const directory = `${this.directory}/${name}.d`;
+    const path = `${directory}/${persistentDropInName}`;
+    if (existsSync(path) === isPersistent) return;
+    if (isPersistent) {
+      withWriteErrorPath(path, () => {
+        if (isLoaded) this.#links.requireReload();
+        mkdirSync(directory, { recursive: true, mode: 0o755 });
+      });
+      this.#replace(path, '# Written by muster.\n[Timer]\nPersistent=yes\n');
+    } else {
+      rmSync(path);
+      succeeds(() => rmdirSync(directory));
+    }
+    this.#touchDirectory();
+  }
+
   remove(name: string): void {
+    if (name.endsWith('.timer')) this.setPersistent(name, false);
     this.#links.removeExcept(name, []);
     if (typeof this.#hashAt(name) !== 'string') return;
     unlinkSync(join(this.directory, name));
@@ -180,9 +208,13 @@ export class ManagedUnitFiles {
     return this.#bound;
   }
 
+  has(name: string): boolean {
+    return typeof this.#hashAt(name) === 'string';
+  }
+
   /** Whether muster has a file for the unit that does not bind it to the lease. */
   isUnbound(name: string): boolean {
-    return typeof this.#hashAt(name) === 'string' && !this.#bound.has(name);
+    return this.has(name) && !this.#bound.has(name);
   }
 
   /**

@@ -17,7 +17,8 @@ interface WriteContext {
 
 /**
  * muster's own unit files, and the lease guard, which is installed while units are bound to the
- * lease. These "lease-bound" units have `OnPartition=stop`.
+ * lease. These "lease-bound" units have `OnPartition=stop`. The guard also stops the timers that
+ * can fail over.
  */
 export class LeaseBoundUnits {
   readonly files: ManagedUnitFiles;
@@ -29,11 +30,13 @@ export class LeaseBoundUnits {
    */
   #upBefore: readonly string[] | null = null;
   #wasGuardNeeded = false;
+  readonly #timers: Set<string>;
 
   constructor(options: LeaseGuardOptions) {
     this.files = new ManagedUnitFiles(options.unitDirectory, options.directory);
     this.files.prepare();
     this.guard = new LeaseGuard(options);
+    this.#timers = new Set(this.guard.timers());
     // Units of an earlier musterd process are still running and need the guard from the start.
     this.list();
   }
@@ -53,7 +56,10 @@ export class LeaseBoundUnits {
       if (this.files.isUnbound(name)) await context.startGuard();
       this.guard.install();
       this.guard.setEpoch(name, file.epoch ?? 0);
-    } else this.guard.forgetFenced(name); // Its MUSTER_EPOCH stays until systemd reads the file.
+    } else if (!this.#timers.has(name)) {
+      // Its MUSTER_EPOCH stays until systemd reads the file.
+      this.guard.forgetFenced(name);
+    }
     const written = this.files.write(name, file, context.hostDirectories);
     this.#updateGuard();
     return written;
@@ -63,6 +69,21 @@ export class LeaseBoundUnits {
     this.files.remove(name);
     this.guard.forget(name);
     this.#loaded.delete(name);
+    this.guardTimer(name, false);
+    this.#updateGuard();
+  }
+
+  get timers(): ReadonlySet<string> {
+    return this.#timers;
+  }
+
+  /** Says whether the guard stops a timer. A fenced one stays, because its mark needs the guard. */
+  guardTimer(name: string, isGuarded: boolean): void {
+    if (isGuarded === this.#timers.has(name)) return;
+    if (!isGuarded && this.guard.fenced().has(name)) return;
+    this.guard.setTimer(name, isGuarded);
+    if (isGuarded) this.#timers.add(name);
+    else this.#timers.delete(name);
     this.#updateGuard();
   }
 
@@ -115,7 +136,7 @@ export class LeaseBoundUnits {
   }
 
   forgetFenced(name: string, note?: number): void {
-    if (this.files.bound.has(name) || name.startsWith(execUnitNamePrefix))
+    if (this.files.bound.has(name) || this.#timers.has(name) || name.startsWith(execUnitNamePrefix))
       this.guard.forgetFenced(name, note);
   }
 
@@ -140,7 +161,7 @@ export class LeaseBoundUnits {
     for (const name of this.files.bound) this.#loaded.add(name);
     this.#wasGuardNeeded = this.#loaded.size > 0;
     try {
-      if (this.#loaded.size > 0) this.guard.install();
+      if (this.#loaded.size + this.#timers.size > 0) this.guard.install();
       else this.guard.uninstall();
     } catch (error) {
       if (!(error instanceof CannotWriteError)) throw error;

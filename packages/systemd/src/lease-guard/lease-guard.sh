@@ -7,6 +7,8 @@
 # hundredths of a second. At the first one the script ends, and at the second one it kills the
 # units that are still up. As long as the machine has its lease, musterd writes later times.
 # The file "ending" exists from the decision to end until the next guard starts.
+# The folder "timers" names timers that are not bound to the guard, because their stop would then
+# spread to their jobs. The script stops them itself.
 #
 # read_lease and is_past set variables instead of printing, because a command substitution needs a
 # new process, which can be slow or fail on an overloaded machine.
@@ -64,7 +66,13 @@ list_bound_units() {
   # systemctl quotes the names for a shell.
   eval "set -- $quoted_names"
   [ $# -gt 0 ] || return 0
-  bound=" $* "
+  list_units_in "$states" "$*"
+}
+
+# Prints those of the units $2 that are in one of the states $1. Fails if systemctl does.
+list_units_in() {
+  states=$1
+  bound=" $2 "
   # One list is faster than a call for each unit, which takes systemd 3 ms.
   loaded=$($SYSTEMCTL list-units --all --plain --no-legend --full --no-pager) || return 1
   printf '%s\n' "$loaded" | while read -r unit _ state _; do
@@ -82,6 +90,34 @@ kill_units() {
   $SYSTEMCTL kill --signal=KILL -- "$@"
 }
 
+mark_fenced() {
+  for unit in "$@"; do
+    printf '' >"$DIRECTORY/fenced/$unit"
+  done
+}
+
+# shellcheck disable=SC2086 # Each name becomes an argument.
+stop_timers() {
+  [ -d "$DIRECTORY/timers" ] || return 0
+  names=$(ls "$DIRECTORY/timers") || return 1
+  set -- $names
+  [ $# -gt 0 ] || return 0
+  timers=$(list_units_in "$UP_STATES" "$*") || return 1
+  [ -n "$timers" ] || return 0
+  mark_fenced $timers
+  $SYSTEMCTL stop --job-mode=ignore-dependencies -- $timers || return 1
+  # If the lease is back already, musterd has removed the marks of timers that were still up.
+  mark_fenced $timers
+}
+
+stop_timers_with_retries() {
+  attempts=1
+  until stop_timers || [ "$attempts" -ge 100 ]; do
+    attempts=$((attempts + 1))
+    sleep_briefly 10
+  done
+}
+
 step_check() {
   read_lease
   if is_past "$stop_at"; then
@@ -96,7 +132,7 @@ step_watch() {
     sleep_briefly "$time_left"
   done
   printf '' >"$DIRECTORY/ending"
-  echo 'The lease of this machine has not been renewed: units with OnPartition=stop are stopped.'
+  echo 'The lease of this machine has not been renewed: the units that need it are stopped.'
   list_bound_units "$UP_STATES" | while read -r unit; do
     printf '' >"$DIRECTORY/fenced/$unit"
   done
@@ -105,12 +141,14 @@ step_watch() {
 step_end() {
   units=''
   failures=0
+  # The timers must not delay the kill.
+  stop_timers_with_retries &
   while true; do
     # Without an answer, units may still be up.
     if answer=$(list_bound_units "$UP_STATES deactivating"); then
       units=$answer
       failures=0
-      [ -n "$units" ] || exit 0
+      [ -n "$units" ] || break
     else
       failures=$((failures + 1))
       # If systemd never answers, this gives up, so that the machine can shut down.
@@ -125,6 +163,7 @@ step_end() {
       sleep_briefly "$time_left"
     fi
   done
+  wait
 }
 
 case $STEP in

@@ -12,7 +12,12 @@ import { earlierDeadlines } from '@muster/core/model/lease-term';
 import type { LeaseDeadlines } from '@muster/core/model/lease-term';
 import type { Revision } from '@muster/core/model/unit';
 import { epochFilePath, leaseGuardUnitName } from '../files/lease-binding.ts';
-import { replaceFile, replaceFileUsingSpare, spareFileSuffix } from '../files/replace-file.ts';
+import {
+  replaceFile,
+  replaceFileUsingSpare,
+  spareFileSuffix,
+  withWriteErrorPath,
+} from '../files/replace-file.ts';
 import { leaseGuardUnitText } from './guard-unit.ts';
 import leaseGuardScript from './lease-guard.sh' with { type: 'text' };
 
@@ -82,8 +87,23 @@ export class LeaseGuard {
     rmSync(join(unitDirectory, leaseGuardUnitName), { force: true });
     for (const file of ['lease', `lease${spareFileSuffix}`, 'ending'])
       rmSync(join(directory, file), { force: true });
-    for (const folder of ['fenced', 'epoch'])
+    for (const folder of ['fenced', 'epoch', 'timers'])
       rmSync(join(directory, folder), { force: true, recursive: true });
+  }
+
+  /** Returns the timers that the guard stops when it ends. They have no `BindsTo=`. */
+  timers(): string[] {
+    const directory = join(this.#options.directory, 'timers');
+    return existsSync(directory) ? readdirSync(directory) : [];
+  }
+
+  setTimer(name: string, isGuarded: boolean): void {
+    const directory = join(this.#options.directory, 'timers');
+    if (!isGuarded) return rmSync(join(directory, name), { force: true });
+    withWriteErrorPath(directory, () => {
+      mkdirSync(directory, { recursive: true, mode: 0o755 });
+      writeFileSync(join(directory, name), '');
+    });
   }
 
   setEpoch(unit: string, epoch: Revision): void {

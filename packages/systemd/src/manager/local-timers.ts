@@ -1,15 +1,18 @@
-import { statSync } from 'node:fs';
+import { readFileSync, rmSync, statSync } from 'node:fs';
 import { appendFile, mkdir, open, rename, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
 import { skippedStartResult } from '@muster/core/interfaces/systemd';
 import type { SystemdTimerStatus, SystemdTimers } from '@muster/core/interfaces/systemd';
-import type { TimerJobRun } from '@muster/core/model/timer';
+import type { MissedRuns, TimerJobRun } from '@muster/core/model/timer';
 import { SystemdRefusedError, tryOrNull } from '@muster/core/runtime/errors';
 import { isDown } from '@muster/core/status/activity';
+import { parseRecord } from '@muster/core/text/json-fields';
+import { nextCalendarTimes } from '../commands/calendar-times.ts';
 import { asArray, asString } from '../dbus/dbus-values.ts';
 import type { ManagerCalls } from '../dbus/manager-calls.ts';
 import { readInvocationResult, unitInterface } from '../dbus/unit-run.ts';
 import { timerStampDirectory } from '../files/locations.ts';
+import { replaceFile } from '../files/replace-file.ts';
 import type { SystemdOptions } from './systemd-options.ts';
 
 const timerInterface = 'org.freedesktop.systemd1.Timer';
@@ -64,6 +67,43 @@ export class LocalTimers implements SystemdTimers {
     await rename(draft, this.#path(name));
   }
 
+  async dueTimes(name: string, after: number): Promise<readonly number[] | null> {
+    const entries = asArray(await this.#calls.property(name, timerInterface, 'TimersCalendar'));
+    const expressions = entries.map((entry) => asString(asArray(entry)[1]));
+    return nextCalendarTimes(this.#options, expressions, after);
+  }
+
+  async saveMissed(name: string, missed: MissedRuns): Promise<void> {
+    const temporary = join(this.#directory, `.new-missed-${name}`);
+    try {
+      await mkdir(this.#directory, { recursive: true, mode: 0o755 });
+      replaceFile(this.#missedPath(name), JSON.stringify(missed), { temporary, mode: 0o644 });
+    } catch (err) {
+      // The timer has to start all the same, because its job may be what frees the disk.
+      this.#options.log.warn({ unit: name, err }, 'cannot save the missed runs of a timer');
+    }
+  }
+
+  forgetMissed(name: string): void {
+    tryOrNull(() => rmSync(this.#missedPath(name), { force: true }));
+  }
+
+  /** If the file cannot be read, the leader keeps what was reported before. */
+  #missed(name: string): MissedRuns | undefined {
+    const text = tryOrNull(() => readFileSync(this.#missedPath(name), 'utf8'));
+    if (text === null) return undefined;
+    const parsed = parseRecord(text, (f) => ({
+      from: f.count('from'),
+      until: f.count('until'),
+      isMadeUp: f.flag('isMadeUp'),
+    }));
+    return parsed.type === 'malformed' ? undefined : parsed.record;
+  }
+
+  #missedPath(name: string): string {
+    return join(this.#directory, `missed-${name}`);
+  }
+
   #path(name: string): string {
     return join(this.#directory, `stamp-${name}`);
   }
@@ -93,6 +133,7 @@ export class LocalTimers implements SystemdTimers {
       last,
       next: next === Infinity ? undefined : Math.round(next),
       run: await this.#run(job, last),
+      missed: this.#missed(name),
     };
   }
 

@@ -6,6 +6,7 @@ import type {
   InvocationTimes,
   Systemd,
   InvocationResult,
+  TimerSettings,
 } from '@muster/core/interfaces/systemd';
 import type { JobRunMark } from '@muster/core/model/job-run';
 import type { LeaseDeadlines } from '@muster/core/model/lease-term';
@@ -37,6 +38,7 @@ import { JobTable } from './job-table.ts';
 import { LocalTimers } from './local-timers.ts';
 import { SkippedStartDetector } from './skipped-starts.ts';
 import type { SystemdOptions } from './systemd-options.ts';
+import { TimerSettingsKeeper } from './timer-settings.ts';
 import { UnitListCache } from './unit-list.ts';
 import { UnitReader } from './unit-reader.ts';
 
@@ -66,6 +68,7 @@ class LocalSystemd implements Systemd {
   readonly timers: LocalTimers;
   readonly #options: SystemdOptions & { readonly unitDirectory: string };
   readonly #units: LeaseBoundUnits;
+  readonly #timerSettings: TimerSettingsKeeper;
   readonly #jobs = new JobTable();
   readonly #rows = new UnitListDecoder();
   readonly #calls: ManagerCalls;
@@ -114,6 +117,7 @@ class LocalSystemd implements Systemd {
       observer: options.observer,
     });
     this.timers = new LocalTimers(this.#calls, options);
+    this.#timerSettings = new TimerSettingsKeeper(this.#units, this.#calls, options);
     this.#reader = new UnitReader({ ...options, calls: this.#calls, exportDirectory });
     this.#skips = new SkippedStartDetector({ calls: this.#calls, unitDirectory, log });
     this.#execWaits = new ServiceExecWaiter({
@@ -221,15 +225,18 @@ class LocalSystemd implements Systemd {
 
   async writeFile(name: string, file: FileToWrite): Promise<UnitFileWriteResult> {
     this.#hostDirectories ??= this.#readHostDirectories();
-    return this.#units.write(name, file, {
+    const result = await this.#units.write(name, file, {
       hostDirectories: await this.#hostDirectories,
       startGuard: () => startLeaseGuard(this.#calls, this.#options.clock),
     });
+    this.#timerSettings.apply(name);
+    return result;
   }
 
   async removeFile(name: string): Promise<void> {
     this.#execWaits.forget(name);
     this.#units.remove(name);
+    if (name.endsWith('.timer')) this.timers.forgetMissed(name);
     writeRunMark(this.#options.guardDirectory, name, null, this.#options);
   }
 
@@ -251,6 +258,10 @@ class LocalSystemd implements Systemd {
 
   async leaseBoundUnits(): Promise<ReadonlySet<string>> {
     return this.#units.files.bound;
+  }
+
+  async configureTimers(timers: readonly TimerSettings[]): Promise<void> {
+    await this.#timerSettings.update(timers, await this.listUnits());
   }
 
   async setEpoch(name: string, epoch: Revision): Promise<void> {
@@ -297,6 +308,7 @@ class LocalSystemd implements Systemd {
     this.#execWaits.requesting(name, type);
     const isEnding = (): boolean => type !== 'stop' && this.#units.hasEndingGuard(name);
     if (isEnding()) await waitForOldGuardToEnd(this.#calls, this.#options.clock, isEnding);
+    if (type !== 'stop' && this.#units.timers.has(name)) await this.#timerSettings.startGuard();
     const permit = await this.#jobPermits.acquire();
     this.#jobs.requesting();
     this.#list.invalidate();
