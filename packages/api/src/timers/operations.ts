@@ -43,6 +43,7 @@ function rowsOf(snapshot: ClusterSnapshot, { name, hash }: Unit, now: number): R
       next: state?.timer?.next ?? null,
       last: history?.last ?? state?.timer?.last ?? null,
       run: run === undefined ? null : renderRun(name, run),
+      ...(history?.missed && { missed: history.missed }),
     };
   });
 }

@@ -30,6 +30,7 @@ import { findExpiringMachineCerts, findExpiringTokens } from './expiry-problems.
 import { findLostBundles, findUnderReplicatedBundles } from './file-problems.ts';
 import { markConsequences } from './consequences.ts';
 import { findHangingTimerJobs } from './hanging-jobs.ts';
+import { findMissedTimerRuns } from './missed-runs.ts';
 import { findOldDatabases, findOtherRebooters } from './host-problems.ts';
 import {
   findAbsentMachines,
@@ -173,6 +174,7 @@ const finders: Readonly<Record<ClusterProblemCode, ProblemFinder>> = {
   'unit-skipped': findNewlySkippedUnits,
   'job-hanging': findHangingTimerJobs,
   'job-failed': findFailedTimerJobs,
+  'job-missed': findMissedTimerRuns,
   'unit-pending': findUnplacedUnits,
   'instances-missing': findMissingInstances,
   'move-unfinished': withDataOperations('move', findUnfinishedDataMoves),
@@ -265,6 +267,7 @@ export const hiddenInHold: ReadonlySet<string> = new Set<ClusterProblemCode>([
   'sticky-data-old',
   'credential-kept',
   'job-failed',
+  'job-missed',
   'data-backup-overdue',
   'unit-pending',
   'instances-missing',

@@ -16,6 +16,15 @@ const run = Type.Object(
   { description: 'The latest run of the unit that the timer starts, also one started by hand.' },
 );
 
+const missed = Type.Object(
+  {
+    from: time,
+    until: time,
+    isMadeUp: Type.Boolean({ description: 'Whether the last of these times was made up for.' }),
+  },
+  { description: 'The latest span in which the timer was due and did not run.' },
+);
+
 export const timersResponse = snapshotResponse('Timers', {
   timers: objectList('A global timer has one row for each machine.', {
     unit: Type.String(),
@@ -24,5 +33,6 @@ export const timersResponse = snapshotResponse('Timers', {
     next: nullable(time),
     last: nullable(time),
     run: nullable(run),
+    missed: Type.Optional(missed),
   }),
 });

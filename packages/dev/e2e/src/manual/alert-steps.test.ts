@@ -244,6 +244,10 @@ const problemCases: Readonly<Record<string, Change>> = {
     copy('states', job, { activeState: 'activating' }),
   ),
   'job-failed': copy('states', timer, { timer: { previous: { result: 'exit-code', at: now } } }),
+  'job-missed': record('timers', timer, {
+    missed: { from: 1, until: now, isMadeUp: false },
+    last: 1,
+  }),
   'unit-pending': known({
     pending: [{ unit: web, code: 'refused', reason: 'no room', machine: null }],
   }),

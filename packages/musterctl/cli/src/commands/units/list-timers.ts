@@ -48,9 +48,10 @@ function columns(isFull: boolean, now: number): Columns<Row> {
       'next-at': ({ next }) => (next === null ? '-' : formatLocalDateTime(next)),
       'last-at': ({ last }) => (last === null ? '-' : formatLocalDateTime(last)),
       'ran-on': ({ run }) => label(run?.machine ?? null),
+      'missed-at': ({ missed }) => (missed === undefined ? '-' : formatLocalDateTime(missed.from)),
     },
     normal,
-    wide: [...normal, 'next-at', 'last-at', 'ran-on'],
+    wide: [...normal, 'next-at', 'last-at', 'ran-on', 'missed-at'],
     nameOf: ({ unit }) => unit,
   };
 }
