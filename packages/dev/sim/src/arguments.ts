@@ -30,6 +30,7 @@ const usualMinutes: Partial<Record<Scenario, string>> = {
   restores: '0.5',
   data: '1',
   stateful: '3',
+  timers: '3',
 };
 
 export const usage = `npm run sim -- [--seeds N] [--first S] [--minutes M] [--faults KIND,… | --without KIND,…]

@@ -152,7 +152,7 @@ export interface PlanOptions {
   readonly minutes: number;
   readonly scenario: Exclude<
     Scenario,
-    'data' | 'stateful' | 'files' | 'restores' | 'routes' | 'blue-green' | 'rollouts'
+    'data' | 'stateful' | 'timers' | 'files' | 'restores' | 'routes' | 'blue-green' | 'rollouts'
   >;
   /** The units without those of `shop`. */
   readonly repertoire: Repertoire;

@@ -33,6 +33,7 @@ import { drawShape } from './shape.ts';
 import { drawRepertoire, firstRouteOnlySeed } from './specs.ts';
 import type { Repertoire, Scenario } from './specs.ts';
 import { StatefulSimulation } from './stateful/simulation.ts';
+import { TimersSimulation } from './timers/simulation.ts';
 import { Trace } from './trace.ts';
 import { FaultHistory } from './faults/fault-history.ts';
 import { World } from './world.ts';
@@ -53,6 +54,7 @@ export async function simulate(options: SimulationOptions): Promise<Outcome> {
   const { scenario = 'all' } = options;
   if (scenario === 'data') return await new DataSimulation(options).run();
   if (scenario === 'stateful') return await new StatefulSimulation(options).run();
+  if (scenario === 'timers') return await new TimersSimulation(options).run();
   if (scenario === 'restores') return await new RestoresSimulation(options).run();
   if (scenario === 'routes' || scenario === 'blue-green' || scenario === 'rollouts')
     return await new RoutesSimulation(options).run();
@@ -70,7 +72,7 @@ function describe(world: World, unit: string, assignment: Assignment): string {
 type CommonOptions = SimulationOptions & {
   readonly scenario: Exclude<
     Scenario,
-    'data' | 'stateful' | 'files' | 'restores' | 'routes' | 'blue-green' | 'rollouts'
+    'data' | 'stateful' | 'timers' | 'files' | 'restores' | 'routes' | 'blue-green' | 'rollouts'
   >;
 };
 

@@ -221,6 +221,7 @@ export const scenarios = [
   'restores',
   'data',
   'stateful',
+  'timers',
   'routes',
   'blue-green',
   'rollouts',

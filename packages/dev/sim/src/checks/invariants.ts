@@ -93,6 +93,8 @@ export const invariants = {
   O1: 'a job with Once=yes has run again without a restart',
   /** The leader's incremental plan equals a plan that is computed from scratch. */
   P1: 'the incremental plan differs from a plan from scratch',
+  /** It may run twice if its machine died or was cut off before it could report the start. */
+  Q1: 'a due time of a timer has neither run once nor been reported as missed',
   /** A settled cluster writes nothing to etcd except lease renewals. */
   R1: 'something was written although nothing happened',
   /** After a user's last start or stop, the unit has really been started or has ended. */

@@ -12,8 +12,18 @@ import type { MemoryMachine } from '../in-memory/cluster.ts';
 import { Trace } from '../trace.ts';
 import { WrittenData } from './written-data.ts';
 
-/** Changes what the scheduler sees, to show that H2 notices a defect. */
+/** Changes what the scheduler sees, to show that an invariant notices a defect. */
 export type ViewDefect = (view: ClusterView) => ClusterView;
+
+/** The scheduler never sees an upgraded cluster, so it infers no pins and has no defaults for timers. */
+export const beforeUpgrade: ViewDefect = (view) =>
+  new Proxy(view, {
+    get(target, name): unknown {
+      if (name === 'snapshot') return () => ({ ...target.snapshot(), format: 1 });
+      const member: unknown = Reflect.get(target, name, target);
+      return typeof member === 'function' ? member.bind(target) : member;
+    },
+  });
 
 const stepMs = 250;
 const explainer = createExplainer();

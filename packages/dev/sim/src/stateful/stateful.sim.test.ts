@@ -1,4 +1,5 @@
 import type { Outcome } from '../run.ts';
+import { beforeUpgrade } from './rig.ts';
 import type { ViewDefect } from './rig.ts';
 import { StatefulSimulation } from './simulation.ts';
 
@@ -13,16 +14,6 @@ async function runFirst(seeds: number, defect?: ViewDefect): Promise<Outcome[]> 
   for (let seed = 1; seed <= seeds; seed += 1) outcomes.push(await run(seed, defect));
   return outcomes;
 }
-
-/** The scheduler infers pins from data only in an upgraded cluster, and never sees one here. */
-const pinsOnlyOnRequest: ViewDefect = (view) =>
-  new Proxy(view, {
-    get(target, name): unknown {
-      if (name === 'snapshot') return () => ({ ...target.snapshot(), format: 1 });
-      const member: unknown = Reflect.get(target, name, target);
-      return typeof member === 'function' ? member.bind(target) : member;
-    },
-  });
 
 test.each([1, 2, 3])('no unit starts without its data: seed %i', async (seed) => {
   const { violation, trace, counts } = await run(seed);
@@ -56,7 +47,7 @@ test('no unit starts without its data in 200 seeds [nightly]', async () => {
 });
 
 test('H2 catches a scheduler that pins only units with Sticky=yes [nightly]', async () => {
-  const outcomes = await runFirst(200, pinsOnlyOnRequest);
+  const outcomes = await runFirst(200, beforeUpgrade);
   const caught = outcomes.filter(({ violation }) => violation?.invariant === 'H2');
   process.stderr.write(`H2: ${caught.length} of 200 seeds fail with the planted defect\n`);
   expect(caught.length).toBeGreaterThan(50);
