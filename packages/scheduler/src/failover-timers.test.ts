@@ -29,7 +29,7 @@ test.each([
 ])('the defaults of a timer with %j', (timer, needsLease, limit) => {
   const assignment = assignmentIn(withTimer({ timer }));
   expect(assignment.needsLease).toBe(needsLease);
-  expect(assignment.catchUp).toEqual(limit && { since: expect.any(Number), ...limit });
+  expect(assignment.catchUp).toEqual(limit && { since: 0, ...limit });
   expect(assignment.onPartition).toBeUndefined();
 });
 

@@ -1,4 +1,4 @@
-// lab: 55 s
+// lab: 40 s
 // suite: nightly
 import { Cluster } from '@muster/lab/cluster';
 import { untilText } from '@muster/lab/lab';
