@@ -244,10 +244,13 @@ const problemCases: Readonly<Record<string, Change>> = {
     copy('states', job, { activeState: 'activating' }),
   ),
   'job-failed': copy('states', timer, { timer: { previous: { result: 'exit-code', at: now } } }),
-  'job-missed': record('timers', timer, {
-    missed: { from: 1, until: now, isMadeUp: false },
-    last: 1,
-  }),
+  'job-missed': all(
+    record('units', timer, { createRevision: 1 }),
+    copy('assignments', timer, { incarnation: 1 }),
+    copy('states', timer, {
+      timer: { stamp: now, missed: { from: 1, until: now, isMadeUp: false } },
+    }),
+  ),
   'unit-pending': known({
     pending: [{ unit: web, code: 'refused', reason: 'no room', machine: null }],
   }),
