@@ -1,3 +1,4 @@
+import type { DataOperation } from '@muster/core/model/data-operation';
 import { storeFormat } from '@muster/core/model/releases';
 import { PlannedCluster } from './testing/planned-cluster.ts';
 
@@ -61,4 +62,21 @@ test('the defaults begin with the end of an upgrade, and restart nothing', () =>
   cluster.format = storeFormat;
   const { machine, hash, restarts } = before;
   expect(assignmentIn(cluster)).toMatchObject({ machine, hash, restarts, needsLease: true });
+});
+
+test.each([
+  ['move', undefined, 1000],
+  ['move', 6000, 1000],
+  ['move', 4000, 5000],
+  ['restore', undefined, 5000],
+])('after a %s of data that ends at %s, runs count from %i', (kind, endedAt, since) => {
+  const cluster = withTimer();
+  const timer = cluster.units.get('job.timer');
+  if (timer === undefined) throw new Error('there is no timer');
+  cluster.units.set('job.timer', { ...timer, origin: { by: 'kim', at: 5000 } });
+  const names = ['job.timer'];
+  const origin = { by: 'kim', at: 1000 };
+  const operation = { kind, units: names, launched: names, origin, endedAt };
+  cluster.dataOperations = new Map([['job.service', operation as unknown as DataOperation]]);
+  expect(assignmentIn(cluster).catchUp).toMatchObject({ since });
 });

@@ -23,9 +23,21 @@ export function timerFieldsFor(
   // A machine that is away without units leaves no record, and may return at any time.
   const hasOtherMachine = hasSeveralMachines(model) || stored?.needsLease === true;
   return fieldsOf(
-    catchUp === null ? undefined : { since: Math.floor(unit.origin.at ?? 0), ...catchUp },
+    catchUp === null ? undefined : { since: Math.floor(wantedSince(snapshot, unit)), ...catchUp },
     mayNeedLease && hasOtherMachine && canFailOver(model, unit.name),
   );
+}
+
+/** A move with data stops and starts the timer as a user would, but its runs are still wanted. */
+function wantedSince({ dataOperations }: Model['snapshot'], { name, origin }: Unit): number {
+  const { at = 0 } = origin;
+  const move = dataOperations
+    .values()
+    .find(
+      ({ kind, launched, endedAt = Infinity }) =>
+        kind === 'move' && endedAt >= at && launched.includes(name),
+    );
+  return Math.min(at, move?.origin.at ?? at);
 }
 
 function fieldsOf(catchUp: Assignment['catchUp'], needsLease: boolean): TimerFields {

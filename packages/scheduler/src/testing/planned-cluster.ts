@@ -71,6 +71,7 @@ export class PlannedCluster {
   readonly limits = new Map<string, StoredLimits>();
   readonly updateGroups = new Map<string, UpdateGroup>();
   format = storeFormat;
+  dataOperations: ClusterSnapshot['dataOperations'] = new Map();
   lastCordon = 0;
   /** These three come from the last plan. A new leader has none of them. */
   relocations: Plan['relocations'] = new Map();
@@ -272,7 +273,7 @@ export class PlannedCluster {
       restore: null,
       releases: new Map(),
       limits: this.limits,
-      dataOperations: new Map(),
+      dataOperations: this.dataOperations,
       machineData: new Map(),
       attempts: new Map(),
       updateGroups: this.updateGroups,
