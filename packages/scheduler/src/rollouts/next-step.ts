@@ -47,6 +47,7 @@ import type { Project, ProjectRevision } from '@muster/core/model/project';
 import { bumpRestartCounter, carryOverRerun } from '@muster/core/model/restart-counters';
 import type { RestartCounters } from '@muster/core/model/restart-counters';
 import type { Unit } from '@muster/core/model/unit';
+import { isTriggerUnit } from '@muster/core/options/companions';
 import { planEarlyDestroys } from '@muster/core/projects/early-destroys';
 import {
   dueUnitWrites,
@@ -60,7 +61,7 @@ import { findRenamedJobs, inheritedJobRuns } from '@muster/core/projects/renamed
 import { pinsOfRenamedUnits } from '@muster/core/projects/renamed-units';
 import { findRolloutBlockers } from '@muster/core/projects/rollout-blockers';
 import { unitsWaitingForOrder } from '@muster/core/projects/rollout-order';
-import { rolloutScope } from '@muster/core/projects/rollout-scope';
+import { rolloutScope, runningDroppedJobs } from '@muster/core/projects/rollout-scope';
 import type { RolloutScope } from '@muster/core/projects/rollout-scope';
 import { removalProgress, unitProgress } from '@muster/core/projects/unit-progress';
 import { isServing } from '@muster/core/status/condition';
@@ -141,9 +142,11 @@ export function nextRolloutStep(
   const early = planEarlyDestroys(snapshot, revision, scope, notUp);
   const isUp =
     project.unwritten.length + unavailable.size + early.waiting.size + early.awaited.size === 0;
-  const pruning = destroy(
-    toDestroy.filter(({ name }) => isUp || early.going.has(name)).filter(mayGo),
-  );
+  // A running job may need any of the dropped units, apart from those that would start it again.
+  const isIdle = runningDroppedJobs(snapshot, revision, scope).length === 0;
+  const isDue = ({ name }: Unit): boolean =>
+    early.going.has(name) || (isUp && (isIdle || isTriggerUnit(name)));
+  const pruning = destroy(toDestroy.filter(isDue).filter(mayGo));
   if (pruning !== null) return { ...readiness, step: pruning };
   const isOver = isUp && toDestroy.length === 0 && ending.length === 0;
   if (!isOver) return { ...readiness, step: null };

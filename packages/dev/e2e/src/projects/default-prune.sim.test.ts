@@ -114,3 +114,20 @@ test('an undo removes what was added since, however much that is, but no data', 
   await cluster.apply({ undo: 0, defaults });
   expect(await cluster.programs()).toEqual({ web: 'v1', db: 'v1' });
 });
+
+test('the job of a deleted timer finishes its run, and gets no other', async () => {
+  const job = '[Service]\nType=oneshot\nExecStart=/bin/sleep 100\n';
+  const units: Units = [
+    { name: 'bill.service', file: job, desiredState: 'loaded' },
+    { name: 'bill.timer', file: '[Timer]\nOnCalendar=*:*:0/20\n', desiredState: 'launched' },
+  ];
+  for (const { systemd } of cluster.machines) systemd.timers.enable();
+  await cluster.apply({ units: [...stay, ...units], defaults });
+  await cluster.clock.advance(21_000);
+  await cluster.begin({ units: stay, defaults });
+  await cluster.clock.advance(60_000);
+  expect(await cluster.progress()).toMatchObject({ why: 'bill.service: its run has not ended' });
+  const names = [...(await cluster.snapshot()).units.keys()];
+  expect(names.filter((name) => name.startsWith('bill'))).toEqual(['bill.service']);
+  expect(await cluster.rollout()).toMatchObject({ state: 'done' });
+});
