@@ -8,9 +8,11 @@ import type { ClockAndLog } from '@muster/core/runtime/log';
 import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import type { RolloutBody } from '@muster/protocol/bodies';
 import { RequestError, isRefusal } from '../common/errors.ts';
+import { retryFailedChange } from '../rolling-updates/retry-change.ts';
 import { applyProject, planProject } from './apply-project.ts';
 import type { ProjectApplyContext } from './apply-project.ts';
 import { renderRollout } from './render-projects.ts';
+import { unitsToResume } from './resume-after-secret.ts';
 import { isUndoneOnFailure } from './rollback-status.ts';
 
 export type AtomicUndoContext = Omit<ProjectApplyContext, 'origin'> & ClockAndLog;
@@ -18,6 +20,7 @@ export type AtomicUndoContext = Omit<ProjectApplyContext, 'origin'> & ClockAndLo
 /**
  * Undoes the atomic revisions that have failed while this musterd leads. Both the undo and its
  * refusal are conditional on the project's record, so a second or a former leader changes nothing.
+ * The loop also retries the rolling updates that were waiting for a secret.
  */
 export async function undoFailedRevisions(
   context: AtomicUndoContext,
@@ -28,6 +31,12 @@ export async function undoFailedRevisions(
   /** Since when each failed revision has been seen failing, by its create revision. */
   let failedSince = new Map<number, number>();
   const pass = async (): Promise<void> => {
+    // This comes first, because a failure that a new secret ends must not cause an undo.
+    const retries = await Promise.allSettled(
+      unitsToResume(view.snapshot()).map(({ unit, origin }) =>
+        retryFailedChange({ ...context, origin, signal }, { unit }),
+      ),
+    );
     const snapshot = view.snapshot();
     const now = clock.monotonic();
     const failed = [...snapshot.projects.keys()].flatMap(
@@ -40,7 +49,8 @@ export async function undoFailedRevisions(
       ({ revision }) => now - (failedSince.get(revision.createRevision) ?? now) >= stuckRolloutMs,
     );
     const results = await Promise.allSettled(due.map((each) => settle(context, snapshot, each)));
-    for (const result of results) if (result.status === 'rejected') throw result.reason;
+    for (const result of [...retries, ...results])
+      if (result.status === 'rejected') throw result.reason;
   };
   const onFailure = warnOnce(log, 'rolling back a failed revision failed, will try again');
   // A pass computes whole rollouts, so it must not take much of the scheduler's time.
@@ -94,7 +104,7 @@ async function undo(
   snapshot: ClusterSnapshot,
   { revision, rollout }: Failure,
 ): Promise<string | null> {
-  const { project, number, units, createRevision } = revision;
+  const { project, number, units, dropped, createRevision } = revision;
   const writer: ProjectApplyContext = {
     ...context,
     origin: { by: revision.origin.by, at: context.clock.now() },
@@ -106,7 +116,9 @@ async function undo(
   };
   const request = { undo: 0, base: number, isByLeader: true } as const;
   const plan = await planProject(writer, project, request);
-  const fileOf = (name: string) => snapshot.files.get(units.get(name)?.hash ?? '');
+  // A dropped unit may still have the file of a revision that was never completed.
+  const fileOf = (name: string) =>
+    snapshot.files.get((dropped.has(name) ? snapshot.units : units).get(name)?.hash ?? '');
   const refusal = atomicUndoRefusal({ fileOf }, plan.changes) ?? plan.refusals[0];
   if (refusal !== undefined) return refusal;
   if (!plan.hasChanges) return 'the last completed revision has the same units';
