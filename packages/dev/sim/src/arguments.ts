@@ -23,6 +23,7 @@ export interface Arguments {
 
 const usualMinutes: Partial<Record<Scenario, string>> = {
   changes: '0.75',
+  deploys: '3',
   files: '0.15',
   routes: '0.25',
   'blue-green': '0.5',

@@ -152,7 +152,15 @@ export interface PlanOptions {
   readonly minutes: number;
   readonly scenario: Exclude<
     Scenario,
-    'data' | 'stateful' | 'timers' | 'files' | 'restores' | 'routes' | 'blue-green' | 'rollouts'
+    | 'data'
+    | 'deploys'
+    | 'stateful'
+    | 'timers'
+    | 'files'
+    | 'restores'
+    | 'routes'
+    | 'blue-green'
+    | 'rollouts'
   >;
   /** The units without those of `shop`. */
   readonly repertoire: Repertoire;

@@ -23,6 +23,7 @@ import type { Scene } from './scene.ts';
 import { SimEtcd } from './cluster/etcd.ts';
 import { SimMachine } from './cluster/machine.ts';
 import { Network } from './cluster/network.ts';
+import { DeploysSimulation } from './deploys/simulation.ts';
 import { drawLosses } from './lost-server.ts';
 import { drawRounds } from './plan.ts';
 import type { Operation, Round } from './plan.ts';
@@ -52,6 +53,7 @@ const rebootMs = 2_000;
 /** Runs one seed. The same seed, minutes and faults give the same trace. */
 export async function simulate(options: SimulationOptions): Promise<Outcome> {
   const { scenario = 'all' } = options;
+  if (scenario === 'deploys') return await new DeploysSimulation(options).run();
   if (scenario === 'data') return await new DataSimulation(options).run();
   if (scenario === 'stateful') return await new StatefulSimulation(options).run();
   if (scenario === 'timers') return await new TimersSimulation(options).run();
@@ -72,7 +74,15 @@ function describe(world: World, unit: string, assignment: Assignment): string {
 type CommonOptions = SimulationOptions & {
   readonly scenario: Exclude<
     Scenario,
-    'data' | 'stateful' | 'timers' | 'files' | 'restores' | 'routes' | 'blue-green' | 'rollouts'
+    | 'data'
+    | 'deploys'
+    | 'stateful'
+    | 'timers'
+    | 'files'
+    | 'restores'
+    | 'routes'
+    | 'blue-green'
+    | 'rollouts'
   >;
 };
 

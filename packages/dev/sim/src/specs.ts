@@ -217,6 +217,7 @@ export const scenarios = [
   'lost-server',
   'changes',
   'projects',
+  'deploys',
   'files',
   'restores',
   'data',

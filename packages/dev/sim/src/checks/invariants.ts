@@ -101,6 +101,10 @@ export const invariants = {
   U1: 'the last request of a user was not carried out',
   /** A revision of a project is completed only if each of its new files was up. */
   V1: 'a revision was completed whose file was never up',
+  /** A reason of `status` or of the plan counts only if it is true. */
+  V2: 'a deploy has ended with neither the new folder nor the last completed one, and no true reason',
+  V3: 'a deploy without --prune has destroyed a unit with data, or has moved it',
+  V4: 'a folder without a failing service was rolled back, although there was no fault',
   /** In a settled cluster, the states in etcd are those on the machines. */
   S1: 'a state in the store differs from the machine',
   /** A copy stays while a process, a unit file, a boot or the cluster needs it, and a record for an hour. */
