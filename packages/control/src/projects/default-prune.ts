@@ -32,11 +32,10 @@ export function unitsPrunedByDefault(
 ): string[] {
   // Without that record, a forgotten overlay would look like deleted units.
   if (wanted.earlier === undefined && last.overlays === undefined) return [];
-  const candidates = dropped.filter(
-    (name) =>
-      (last.dropped.get(name) ?? 'never') !== 'never' ||
-      (isListed(last, wanted, name) && isAddedSince(snapshot, wanted.earlier, name)),
-  );
+  const isPending = (name: string): boolean => (last.dropped.get(name) ?? 'never') !== 'never';
+  const candidates = dropped
+    .filter((name) => isPending(name) || isListed(last, wanted, name))
+    .filter((name) => isAddedSince(snapshot, wanted.earlier, name));
   if (candidates.length === 0) return [];
   const going = new Set(candidates.filter((name) => !hasData(snapshot, name)));
   const staying = new Set(dropped.filter((name) => !going.has(name)));

@@ -48,18 +48,22 @@ function lastingRefusal(
 
 /**
  * Finds what people repair without another deploy, after which the rollout goes on. The answer is
- * not stored, so a service that fails after the repair is still rolled back.
+ * not stored, so a service that fails after the repair is still rolled back. A failed job counts
+ * whatever else has failed, because after an undo `restart` would run its old version.
  */
 function awaitedRepair(snapshot: ClusterSnapshot, { units }: Rollout): string | null {
   const failed = units.filter(({ state, failure }) => state === 'failed' || failure !== undefined);
-  if (failed.length === 0) return 'no unit has failed';
-  for (const { unit } of failed) {
-    const { isOnce, credentials } = currentFactsOf(snapshot, unit);
-    if (isOnce) return `a restart of ${unit} would then run its old version`;
-    const unset = credentials.find(
-      ({ name, isOptional }) => !isOptional && !snapshot.credentials.has(name),
+  if (failed.length === 0) return 'it goes on when each unit can run, and only --atomic gives up';
+  const job = failed.find(({ unit }) => currentFactsOf(snapshot, unit).isOnce);
+  if (job !== undefined) return `it goes on when ${job.unit} has succeeded`;
+  const unset = failed
+    .filter(({ failure }) => failure?.code !== 'companion')
+    .map(({ unit }) =>
+      currentFactsOf(snapshot, unit).credentials.find(
+        ({ name, isOptional }) => !isOptional && !snapshot.credentials.has(name),
+      ),
     );
-    if (unset !== undefined) return `it goes on when the secret ${unset.name} is set`;
-  }
-  return null;
+  const [first] = unset;
+  if (first === undefined || unset.includes(undefined)) return null;
+  return `it goes on when the secret ${first.name} is set`;
 }

@@ -89,9 +89,11 @@ function scopeOf(
   const project = snapshot.projects.get(target.project);
   if (project === undefined) throw new NotFoundError(`project "${target.project}" does not exist`);
   const revision = isRolledOut(project) ? null : currentProjectRevision(snapshot, project);
+  const scope = revision === null ? null : rolloutScope(snapshot, project, revision);
+  const going = new Set(scope?.toDestroy);
   return {
-    members: all.filter((unit) => unit.project?.name === project.name),
-    unfinished: new Set(revision === null ? [] : rolloutScope(snapshot, project, revision).changed),
+    members: all.filter((unit) => unit.project?.name === project.name && !going.has(unit)),
+    unfinished: new Set(scope?.changed),
   };
 }
 

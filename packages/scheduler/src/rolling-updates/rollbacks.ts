@@ -1,12 +1,17 @@
 import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
 import { movesUnderWay } from '@muster/core/model/move';
+import { isUpgraded } from '@muster/core/model/releases';
 import type { ChangeFailure } from '@muster/core/model/rolling-update';
+import type { Unit } from '@muster/core/model/unit';
 import { maxUnavailableCount } from '@muster/core/options/availability';
+import { currentProjectRevision, isRolledOut } from '@muster/core/projects/pending-writes';
+import { rolloutScope } from '@muster/core/projects/rollout-scope';
 import {
   findBlockingFailure,
   availableLastHealthyVersion,
   isMarkedForRollback,
 } from '@muster/core/status/failed-change';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
 import { copyKey } from '../hosts/copy-key.ts';
 import { conditionOn, hasClients, hasFailedOn } from '../hosts/unit-status.ts';
@@ -27,7 +32,9 @@ export function mayRollBack(
 ): boolean {
   const { model } = plan;
   const { unit, copy } = member;
-  if (requirementsOf(model, copy).replacement.goesBack !== 'at-once') return false;
+  const { goesBack } = requirementsOf(model, copy).replacement;
+  if (goesBack === 'never' || (goesBack === 'elsewhere' && !isInAtomicRollout(model, unit)))
+    return false;
   // A moving unit needs no rollback, because a failed move returns to the old copy.
   const isMoving = movesUnderWay(model.snapshot.moves).some(({ units }) => {
     return units.includes(unit.name);
@@ -37,6 +44,21 @@ export function mayRollBack(
   // If the copies with the old file are all unhealthy too, a rollback would not help.
   const old = group.waiting.filter((each) => model.hosts.has(each.copy.machine));
   return old.length === 0 || !old.every((each) => isUnhealthy(model, each));
+}
+
+/**
+ * Whether a unit without a check goes back at once. The undo of its revision may have to wait for a
+ * job, or be refused for the data of another unit, and this one would be down meanwhile.
+ */
+function isInAtomicRollout({ snapshot }: Model, unit: Unit): boolean {
+  const project = snapshot.projects.get(unit.project?.name ?? '');
+  if (project === undefined || isRolledOut(project) || !isUpgraded(snapshot)) return false;
+  const revision = currentProjectRevision(snapshot, project);
+  if (revision?.isAtomic !== true) return false;
+  // A migration with `Rollback=no` says that the old code must not run again.
+  return !rolloutScope(snapshot, project, revision).changed.some(
+    ({ name, hash }) => unitFactsIn(snapshot, name, hash).requirements.replacement.refusesRollback,
+  );
 }
 
 /**

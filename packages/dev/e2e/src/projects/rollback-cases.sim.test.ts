@@ -1,4 +1,5 @@
 import { undoFailedRevisions } from '@muster/control/projects/atomic-undo';
+import { planChangeRetry } from '@muster/control/rolling-updates/plan-retry';
 import { silentLog } from '@muster/registry/fake-registry';
 import { createExplainer } from '@muster/scheduler/explain/explainer';
 import { ProjectCluster, service, template } from './project-cluster.ts';
@@ -94,4 +95,57 @@ describe('a new version needs a secret that is not set', () => {
       undoes: { number: 2, why: expect.stringContaining('203/EXEC') },
     });
   });
+});
+
+describe('a service without a check crashes while a migration runs', () => {
+  async function deploy(lines: string, more: { atomic?: boolean } = {}) {
+    await cluster.apply({ units: [...stay, service('worker')], defaults });
+    const file = `[Service]\nType=oneshot\nExecStart=/bin/sleep 300\n[X-Fleet]\nOnce=yes\n${lines}\n`;
+    const job = { name: 'migrate.service', file, desiredState: 'launched' } as const;
+    await cluster.begin({ units: [...stay, service('worker', 'missing'), job], defaults, ...more });
+    return (await aMinuteLater()).programs;
+  }
+
+  test('it gets its last working version without waiting for that', async () => {
+    expect(await deploy('')).toMatchObject({ worker: 'v1' });
+  });
+
+  test('it stays down if the migration has Rollback=no', async () => {
+    expect(await deploy('Rollback=no')).not.toHaveProperty('worker');
+  });
+
+  test('it stays down with atomic: false', async () => {
+    expect(await deploy('', { atomic: false })).not.toHaveProperty('worker');
+  });
+});
+
+test("one unit's unset secret does not keep another's crash from being rolled back", async () => {
+  await cluster.apply({ units: [...stay, service('web')], defaults });
+  const mail = service('mail', 'v1', '[Service]\nLoadCredential=key');
+  await cluster.begin({ units: [...stay, service('web', 'missing'), mail], defaults });
+  expect(await aMinuteLater()).toMatchObject({ state: 'done', undoes: { number: 2 } });
+});
+
+test('a leftover that the failed revision was to prune outlives the rollback', async () => {
+  await cluster.apply({ units: [...stay, service('web'), service('old')], defaults });
+  await cluster.apply({ units: [...stay, service('web')], prune: false, defaults });
+  await cluster.begin({ units: [...stay, service('web', 'missing')], prune: true, defaults });
+  const after = await aMinuteLater();
+  expect(after).toMatchObject({ undoes: { number: 3 }, programs: { web: 'v1', old: 'v1' } });
+});
+
+test('a retry of an unfinished undo does not repeat a job that it is about to destroy', async () => {
+  await cluster.apply({ units: [...stay, service('web')], defaults });
+  const job = (program: string): Units[number] => ({
+    name: 'migrate.service',
+    file: `[Service]\nType=oneshot\nExecStart=/bin/${program}\n[X-Fleet]\nOnce=yes\n`,
+    desiredState: 'launched',
+  });
+  await cluster.apply({ units: [...stay, service('web', 'v2'), job('true')], defaults });
+  await cluster.apply({ units: [...stay, service('web', 'v2'), job('false')], defaults });
+  await cluster.begin({ undo: 1, defaults });
+  await cluster.clock.advance(500);
+  const snapshot = await cluster.snapshot();
+  expect(snapshot.units.has('migrate.service')).toBe(true);
+  expect(planChangeRetry(snapshot, { project: 'shop' }, { by: 'kim' }).restarts).toEqual([]);
 });

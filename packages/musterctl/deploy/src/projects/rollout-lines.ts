@@ -51,7 +51,7 @@ export function projectTableLines(
     each.project,
     String(each.number),
     commitText(each),
-    stateCell(each.state, shorten(stateText(each), stateWidth)),
+    stateCell(each.state, shorten(stateText(each) + rolledBackNote(each), stateWidth)),
     ageText(each.since, style.now),
   ]);
   return formatTable(['PROJECT', 'REVISION', 'COMMIT', 'STATE', 'SINCE'], rows, style.hasColour);
@@ -150,6 +150,10 @@ function stateText(summary: Summary): string {
   const { state, why } = summary;
   if (why === null) return state;
   return `${isUndoDue(summary) ? 'failed, a rollback is next' : state}: ${labelAndEscape(why)}`;
+}
+
+function rolledBackNote({ state, undoes }: Summary): string {
+  return state === 'done' && undoes ? `: revision ${undoes.number} was rolled back` : '';
 }
 
 function stateCell(state: string, text = state): TableCell {
