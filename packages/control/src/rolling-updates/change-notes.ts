@@ -2,7 +2,6 @@ import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
 import type { RollingUpdate, ChangeFailure } from '@muster/core/model/rolling-update';
 import type { Unit } from '@muster/core/model/unit';
-import { instancesUnblockedByStop } from '@muster/core/status/failed-change';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
 import type {
@@ -61,14 +60,12 @@ function renderFailedChange(
 ): FailedChangeBody {
   const { unit, reason } = failure;
   const project = snapshot.units.get(unit)?.project?.name;
-  const isLaunched = snapshot.units.get(unit)?.desiredState === 'launched';
-  const next = (isLaunched ? instancesUnblockedByStop(snapshot, failure)?.[0] : null) ?? null;
   const { isOnce } = unitFactsIn(snapshot, unit, failure.hash);
   return {
     name,
     unit,
     reason,
-    next,
+    next: null,
     ...(project === undefined ? {} : { project }),
     ...(isOnce && { isOnce }),
   };

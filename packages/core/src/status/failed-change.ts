@@ -1,14 +1,10 @@
 import { confinedProjectOf } from '../confinement/ownership.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
-import { isHolder } from '../model/assignment.ts';
 import type { Assignment } from '../model/assignment.ts';
-import { waitsForTurn } from '../model/rolling-update.ts';
 import type { RollingUpdate, ChangeFailure } from '../model/rolling-update.ts';
 import type { Unit } from '../model/unit.ts';
-import { maxUnavailableCount } from '../options/availability.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
-import { templateOrName, templateOf } from '../unit-file/unit-name.ts';
-import { isServing } from './condition.ts';
+import { templateOrName } from '../unit-file/unit-name.ts';
 
 type Records = Pick<ClusterSnapshot, 'changes' | 'units'>;
 
@@ -153,41 +149,6 @@ export function haltedChangeFileToPlace(snapshot: ClusterSnapshot, unit: Desired
     change?.failures.some((failure) => failure.unit === name) === true;
   const had = snapshot.placements.get(name)?.hash ?? (mayHaveRun ? hash : null);
   return fileForStart(snapshot, unit, had);
-}
-
-/**
- * Predicts whether stopping the failed instance lets its rolling update continue. That requires a
- * unit without a health check, and a version that is up nowhere never replaces the healthy ones.
- * @returns the instances that wait for their turn, sorted, or null if the change stays halted
- */
-export function instancesUnblockedByStop(
-  snapshot: ClusterSnapshot,
-  failure: ChangeFailure,
-): string[] | null {
-  const { units, assignments, states } = snapshot;
-  const template = templateOf(failure.unit);
-  const { check, availability } = unitFactsIn(snapshot, failure.unit, failure.hash).requirements;
-  if (template === null || check !== null) return null;
-  const others = [...units.values()].filter(
-    (unit) =>
-      unit.name !== failure.unit &&
-      unit.desiredState === 'launched' &&
-      templateOf(unit.name) === template &&
-      blockingFailure(snapshot, unit)?.id === failure.id,
-  );
-  if (others.length === 0) return null;
-  const copies = others.flatMap((unit) =>
-    [...(assignments.get(unit.name)?.values() ?? [])].filter(isHolder).map((copy) => ({
-      name: unit.name,
-      waits: waitsForTurn(unit, copy),
-      state: states.get(unit.name)?.get(copy.machine),
-    })),
-  );
-  const up = copies.filter(({ state }) => isServing(state));
-  const atOnce = Math.max(1, maxUnavailableCount(availability.maxUnavailable, others.length));
-  const hasWorked = up.some(({ state }) => state?.hash === failure.hash);
-  if (!hasWorked && up.length > 0 && up.length <= atOnce) return null;
-  return copies.flatMap(({ name, waits }) => (waits ? name : [])).sort();
 }
 
 /** Whether one of the failures lists this copy for a rollback from its current file. */

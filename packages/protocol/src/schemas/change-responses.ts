@@ -14,7 +14,9 @@ export const failedChange = namedObject('FailedChange', {
   name: Type.String({ description: 'The template, or the unit if it has none.' }),
   unit: Type.String({ description: 'The unit that failed with the update.' }),
   reason,
-  next: nullableString('The instance that is updated next if `unit` is stopped, or null.'),
+  next: nullableString(
+    'Always null. Without it, the musterctl of 0.7.0 warns that a stop resumes the update.',
+  ),
   project: optionalString('The project of `unit`, if it has one.'),
   isOnce: optionalTrue('`unit` is a job with `Once=yes`.'),
 });

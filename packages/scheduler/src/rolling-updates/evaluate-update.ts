@@ -20,7 +20,7 @@
  *   `RouteErrorLimit=`. No further copy of that request gets its turn. The failure lists the copies
  *   that go back to their last healthy version (`rollbacks.ts`). The update runs again when the
  *   units get another file, after `musterctl rollout retry`, or when the failed copy has recovered
- *   or, in some cases, was stopped (`failure-recovery.ts`).
+ *   (`failure-recovery.ts`).
  * - Complete: all copies on machines with a running agent are available, any `CanarySec=` and error
  *   check have passed, and no surge copy is left (`blue-green.ts`). The record is removed.
  *
@@ -75,7 +75,7 @@ import {
   watchesInParallel,
 } from './faults.ts';
 import type { ChangeFault } from './faults.ts';
-import { wasFailedCopyStopped, recoveredFailedCopy } from './failure-recovery.ts';
+import { recoveredFailedCopy } from './failure-recovery.ts';
 import { hasRunningAgent, isAssignmentCurrent } from './members.ts';
 import { workloadOf } from '../model/workload.ts';
 import type { ChangeMember, ChangeMembers } from '../model/workload.ts';
@@ -260,7 +260,6 @@ function withoutClearedFailures(
     const held = units.filter((unit) => findBlockingFailure(all, unit) === failure);
     if (held.length === 0) return false;
     if (failure.code === 'companion') return hasCause(model, failure);
-    if (wasFailedCopyStopped(model, failure)) return false;
     const copy = recoveredFailedCopy(plan, failure);
     const crash = copy && crashDuringChange(model, copy);
     if (crash !== null) forgiven.push(crash.invocationId ?? '');

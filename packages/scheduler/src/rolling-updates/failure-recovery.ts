@@ -3,7 +3,6 @@ import type { Assignment } from '@muster/core/model/assignment';
 import { hasCurrentCounters } from '@muster/core/model/restart-counters';
 import { waitsForTurn } from '@muster/core/model/rolling-update';
 import type { ChangeFailure } from '@muster/core/model/rolling-update';
-import { instancesUnblockedByStop } from '@muster/core/status/failed-change';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { hasReachedDesiredState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
@@ -43,12 +42,6 @@ export function recoveredFailedCopy(plan: PlanState, failure: ChangeFailure): As
   const { minReadyMs } = requirementsOf(model, copy).availability;
   const ms = hasCrashedLate(model, failure, copy) ? Math.max(afterCrashMs, minReadyMs) : minReadyMs;
   return upTimer.hasLasted(model.snapshot, copy, ms) ? copy : null;
-}
-
-/** Whether a user has stopped the failed instance, so that the change goes on with the others. */
-export function wasFailedCopyStopped({ snapshot }: Model, failure: ChangeFailure): boolean {
-  const isStopped = snapshot.units.get(failure.unit)?.desiredState === 'loaded';
-  return isStopped && instancesUnblockedByStop(snapshot, failure) !== null;
 }
 
 /** Whether the failed copy is starting again, so that the change may soon resume. */

@@ -126,13 +126,11 @@ describe('in a stuck rollout', () => {
     expect(await cluster.programs()).toEqual({ 'web@3': 'v1' });
   });
 
-  test('a stop of the failed instance names the one that is next', async () => {
-    expect(await write({ name: web(1), ...stop })).toMatchObject([
-      { failedChange: { name: 'web@.service', next: web(2), project: 'shop' } },
-    ]);
+  test('a stop of the failed instance gives no other one the failed version', async () => {
+    await write({ name: web(1), ...stop });
     expect(await wait([web(1)], false, 'loaded')).toEqual({ [web(1)]: 'done' });
     await cluster.clock.advance(10_000);
-    expect(await cluster.programs()).toEqual({ 'web@3': 'v1' });
+    expect(await cluster.programs()).toEqual(good);
   });
 
   test('a move of the failed instance says that it gets the last healthy version', async () => {

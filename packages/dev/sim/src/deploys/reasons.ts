@@ -36,7 +36,7 @@ interface Refusal {
 const refusals: readonly Refusal[] = [
   {
     name: 'the job has failed',
-    pattern: /^a restart of migrate\.service would then run its old version$/,
+    pattern: /^it goes on when migrate\.service has succeeded$/,
     isTrue: ({ rig, wanted }) => {
       const job = wanted.get(jobUnit);
       if (job === undefined) return false;
@@ -51,7 +51,7 @@ const refusals: readonly Refusal[] = [
   },
   {
     name: 'there is no room',
-    pattern: /^no unit has failed$/,
+    pattern: /^no unit has failed$|^it goes on when each unit can run/,
     isTrue: ({ rig, wanted }) =>
       wanted.values().some(({ flaw }) => flaw === 'has no room') &&
       !wanted.values().some((each) => isFailure(each) && rig.begun.has(each.number)),

@@ -29,7 +29,7 @@ export const unitChangeHelp = {
     ],
   },
   stop: {
-    details: `This includes units that a timer, a socket or another unit has started, which may start them again. Stopping a failed unit clears its failure, unless it has \`Once=yes\`. On a terminal it asks first if stopping a failed instance would resume a rolling update. ${naming} ${waiting}`,
+    details: `This includes units that a timer, a socket or another unit has started, which may start them again. Stopping a failed unit clears its failure, unless it has \`Once=yes\`. ${naming} ${waiting}`,
     examples: [
       ['stop web@3', 'stops one instance; it stays loaded on its machine'],
       ["stop 'web@*'", 'stops all of them'],

@@ -53,8 +53,6 @@ interface UnitChangePlan {
   readonly options: UnitWaitOptions;
   /** @param isMatched - true if only a pattern selected the unit; a refusal is then not reported */
   readonly choose: (unit: SelectableUnit, isMatched: boolean) => UnitRequestOrSkip;
-  /** Runs before anything is written, and may refuse by throwing. */
-  readonly approve?: (requests: readonly UnitWriteRequest[]) => Promise<void>;
   readonly until: AwaitedUnitState;
   /** Machine ids; null for all machines that have the units. */
   readonly machines?: readonly string[] | null;
@@ -70,7 +68,6 @@ export async function stopUnloadOrRestart(
   const client = context.connect();
   const reporter = await createUnitReporter(context, options);
   const chosen = await choose(context, reporter, plan);
-  await plan.approve?.(chosen.requests);
   const written = await writeAccepted(client, reporter, chosen.requests);
   const { revision, isHeld: isSchedulingPaused } = written;
   const results = written.units.map((each) => {

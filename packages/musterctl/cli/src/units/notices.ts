@@ -1,10 +1,6 @@
 import { escapeControls } from '@muster/core/text/printable';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
-import type {
-  FailedChangeBody,
-  StickyPinsBody,
-  UnitWriteResultBody,
-} from '@muster/protocol/bodies';
+import type { StickyPinsBody, UnitWriteResultBody } from '@muster/protocol/bodies';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { foldInstanceNames, groupInOrder, shortNameList } from '@muster/cli-base/output/fold-names';
 
@@ -40,10 +36,6 @@ export function printFailedChangeNotice(
   const held = results.filter(
     ({ failedChange, result }) => failedChange !== undefined && result !== 'conflict',
   );
-  for (const { name, desiredState, failedChange: change } of held) {
-    if (change?.unit !== name || change.next === null || desiredState !== 'loaded') continue;
-    terminal.printError(`note: ${stopResumesChangeWarning(change)}`);
-  }
   const launched = held.filter(
     ({ desiredState, isRolling }) => desiredState === 'launched' && isRolling !== true,
   );
@@ -73,15 +65,6 @@ export function printLastHealthyVersionNotice(
       `note: the change of ${templateOrName(unit)} has failed, so ${unit} gets the last working version on another machine.`,
     );
   }
-}
-
-/** Explains that stopping the failed instance resumes its rolling update, and how to go back. */
-export function stopResumesChangeWarning({ name, unit, next, project }: FailedChangeBody): string {
-  const back =
-    project === undefined
-      ? 'To go back, run `musterctl start --replace --rolling` with the old file.'
-      : `To go back: musterctl rollout undo ${project}`;
-  return `${unit} has failed with the change of ${name}. Stopping it lets the change go on, and ${next} is next. ${back}`;
 }
 
 /** Returns the `rolling` field for a wait request, or nothing if musterd may not support it. */
