@@ -48,9 +48,9 @@ ${lines}
     );
   }
 
-  apply(status = 0): Promise<number> {
+  apply(status = 0, ...flags: string[]): Promise<number> {
     const directory = `${this.#outside.directory}/units`;
-    return this.run(['apply', '--yes', '--prune', '--most', '10', directory], status);
+    return this.run(['apply', '--yes', '--prune', '--most', '10', ...flags, directory], status);
   }
 
   undo(): Promise<number> {
