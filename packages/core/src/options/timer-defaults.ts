@@ -5,7 +5,7 @@ import { fleetSection } from './option-values.ts';
 import { oneShotTimerOptions, repeatingTimerOptions } from './service-type.ts';
 
 /** How late a run may be made up for if the timer has no `Persistent=`. */
-export const catchUpLimitMs = 15 * 60_000;
+const catchUpLimitMs = 15 * 60_000;
 
 /** What a timer's file allows muster to do about partitions and missed runs. */
 export interface TimerDefaults {
