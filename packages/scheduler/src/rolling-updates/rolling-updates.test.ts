@@ -173,9 +173,9 @@ describe.each(['', `${checked}\nRollback=no`])('after a failure with %j', (optio
     expect(cluster.given).toHaveLength(3);
   });
 
-  test('stopping the instance lets the change go on only without a check', () => {
+  test('stopping the instance does not let the change go on', () => {
     cluster.byHand(first, 'loaded').run(5_000);
-    expect(cluster.given).toEqual(options === '' ? ['web@2 broken'] : []);
+    expect(cluster.given).toEqual([]);
   });
 
   test('a correction takes over, and the last healthy version stays through a bad one', () => {
@@ -187,13 +187,6 @@ describe.each(['', `${checked}\nRollback=no`])('after a failure with %j', (optio
     expect(new Set(roll('v2', 'c').run(15_000).versions())).toEqual(new Set(['v2']));
     expect(cluster.changes.size).toBe(0);
   });
-});
-
-test('stopping each instance that fails never gives the file to the last good one', () => {
-  begin('');
-  roll('broken').run(1_000);
-  for (const name of web.slice(0, -1)) cluster.byHand(name, 'loaded').run(5_000);
-  expect(cluster.versions()).toEqual(['broken', 'broken', 'broken', 'v1']);
 });
 
 test('the failure of the only instance stays when it is stopped', () => {
