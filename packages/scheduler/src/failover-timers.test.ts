@@ -23,8 +23,9 @@ test.each([
   [`${daily}\nRandomizedDelaySec=1h`, true, { limitMs: 4_500_000 }],
   [`${daily}\nPersistent=no`, true, { limitMs: 0 }],
   [`${daily}\nPersistent=yes`, true, {}],
-  [`${daily}\nOnBootSec=1`, true, undefined],
-  ['OnBootSec=1\nOnUnitActiveSec=1h', true, undefined],
+  [`${daily}\nOnBootSec=1`, undefined, undefined],
+  ['OnBootSec=1\nOnUnitActiveSec=1h', undefined, undefined],
+  ['OnBootSec=1\nOnUnitActiveSec=15min', true, undefined],
   ['OnBootSec=1', undefined, undefined],
   ['OnUnitActiveSec=1h', undefined, undefined],
 ])('the defaults of a timer with %j', (timer, needsLease, limit) => {

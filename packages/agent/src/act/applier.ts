@@ -200,6 +200,10 @@ export class Applier {
     if (firewall !== undefined && tasks.some(mayListen)) await firewall.closePorts();
     await this.#reload(tasks, state, failed, attempt);
     await each((task) => this.#mark(task));
+    // This comes before all jobs, because that of another unit may start the timer too.
+    await each(
+      async ({ unit, catchUp }) => catchUp && recordMissedRuns(this.#options, unit, catchUp),
+    );
     const isIncomplete = new Set(failed);
     const ending = tasks.filter(
       (t) => t.job === 'stop' || (t.job === 'restart' && !failed.has(t.unit)),
@@ -319,7 +323,6 @@ export class Applier {
       state.awaited.set(task.unit, { type: task.job, since, revision: task.revision });
       state.marksAtRequest.set(task.unit, fenced.get(task.unit) ?? null);
       try {
-        if (task.catchUp) await recordMissedRuns(this.#options, task.unit, task.catchUp);
         assertLeaseValid(task, state);
         await this.#requestJob(task);
       } catch (error) {

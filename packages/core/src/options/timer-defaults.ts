@@ -2,7 +2,7 @@ import { parseTimeSpan } from '../text/time-span.ts';
 import { lastOption, optionValues, parseSystemdBoolean } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { fleetSection } from './option-values.ts';
-import { oneShotTimerOptions, repeatingTimerOptions } from './service-type.ts';
+import { oneShotTimerOptions } from './service-type.ts';
 
 /** How late a run may be made up for if the timer has no `Persistent=`. */
 const catchUpLimitMs = 15 * 60_000;
@@ -18,8 +18,12 @@ export interface TimerDefaults {
 export function readTimerDefaults(file: UnitFile): TimerDefaults {
   const has = (option: string): boolean => optionValues(file, 'Timer', option).length > 0;
   const firesAfterStart = oneShotTimerOptions.some(has);
-  // A stop would make a mere delay fire a second time, and `OnUnitActiveSec=` alone never again.
-  const survivesStop = has('OnCalendar') || (firesAfterStart && repeatingTimerOptions.some(has));
+  // After a stop, `OnUnitActiveSec=` alone never fires again, and `OnBootSec=` fires at once. That
+  // run is too early, which only a job with a short interval takes in each outage of etcd.
+  const isFrequent = ['OnUnitActiveSec', 'OnUnitInactiveSec']
+    .flatMap((option) => optionValues(file, 'Timer', option))
+    .some((span) => (parseTimeSpan(span) ?? Infinity) <= catchUpLimitMs);
+  const survivesStop = firesAfterStart ? isFrequent : has('OnCalendar');
   return {
     mayNeedLease: survivesStop && lastOption(file, fleetSection, 'OnPartition') === null,
     // A stamp would keep systemd from firing for `OnBootSec=`, which makes up for a run anyway.

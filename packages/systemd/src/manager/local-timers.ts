@@ -112,20 +112,24 @@ export class LocalTimers implements SystemdTimers {
     const get = (property: string) => this.#calls.property(name, timerInterface, property);
     // Read the stamp and the next time first, so that a trigger in between causes another read.
     const stamp = this.stamp(name);
-    const [byCalendar, byUptime, firedAtUptime, firedAt, job, isPersistent] = await Promise.all([
-      get('NextElapseUSecRealtime').then(asMs),
-      get('NextElapseUSecMonotonic').then(asMs),
-      get('LastTriggerUSecMonotonic').then(asMs),
-      get('LastTriggerUSec').then(asMs),
-      get('Unit').then(asString),
-      get('Persistent'),
-    ]);
+    const started = this.#calls.property(name, unitInterface, 'InactiveExitTimestampMonotonic');
+    const [startedAtUptime = 0, byCalendar, byUptime, firedAtUptime, firedAt, job, isPersistent] =
+      await Promise.all([
+        started.then(asMs),
+        get('NextElapseUSecRealtime').then(asMs),
+        get('NextElapseUSecMonotonic').then(asMs),
+        get('LastTriggerUSecMonotonic').then(asMs),
+        get('LastTriggerUSec').then(asMs),
+        get('Unit').then(asString),
+        get('Persistent'),
+      ]);
     if (job === '') return null;
     this.#readSince.set(job, (this.#readSince.get(job) ?? new Set<string>()).add(name));
     const bootedAt = this.#options.clock.now() - Number(process.hrtime.bigint() / 1_000_000n);
     const next = Math.min(byCalendar ?? Infinity, bootedAt + (byUptime ?? Infinity));
-    // A time that systemd has only taken from the stamp file has no monotonic counterpart.
-    const last = firedAtUptime === undefined ? undefined : firedAt;
+    // A time that systemd has only taken from the stamp file has no monotonic counterpart, or that
+    // of a trigger before the timer's restart.
+    const last = (firedAtUptime ?? -1) < startedAtUptime ? undefined : firedAt;
     if (isPersistent === true && last !== undefined) void this.#flush(name);
     return {
       job,

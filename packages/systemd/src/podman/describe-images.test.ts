@@ -66,3 +66,17 @@ test.each([
   await expect(digest()).rejects.toThrow('does not answer');
   expect(pulls).toEqual([]);
 });
+
+test('a failed pull of the index does not pin one architecture', async () => {
+  const { pulls, digest } = machine({ hasImage: false });
+  await expect(digest()).rejects.toThrow('manifest unknown');
+  expect(pulls).toEqual(['r.test/web@index']);
+});
+
+test('a digest is confirmed again after ten minutes', async () => {
+  const { pulls, digest } = machine({});
+  await digest();
+  using _later = jest.spyOn(performance, 'now').mockReturnValue(performance.now() + 600_001);
+  await digest();
+  expect(pulls).toHaveLength(2);
+});

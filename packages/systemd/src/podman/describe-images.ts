@@ -24,12 +24,15 @@ interface ImageStore {
   /** Runs podman beside its other commands, and kills it after a few seconds. */
   readonly probe: (...args: string[]) => Promise<ProgramResult>;
   /** The results of `digestInRegistry`, which save a sync of a refused commit from a registry's rate limit. */
-  readonly confirmedDigests: Map<string, string>;
+  readonly confirmedDigests: Map<string, { readonly digest: string; readonly until: number }>;
   readonly has: (image: NeededImage) => Promise<boolean>;
   readonly pull: (image: ImageToPull) => Promise<void>;
   /** Runs pulls, and records the image whose name they return, so that it is removed once unused. */
   readonly track: (image: NeededImage, pulls: () => Promise<string>) => Promise<void>;
 }
+
+/** A registry's cleanup may delete an image whose tag has moved, so a confirmation expires. */
+const confirmedMs = 10 * 60_000;
 
 interface Inspected {
   readonly Id: string;
@@ -79,11 +82,15 @@ export async function describeImages(
 async function digestInRegistry(store: ImageStore, image: NeededImage, found: Inspected) {
   const key = `${image.source} ${found.Id}`;
   const known = store.confirmedDigests.get(key);
-  if (known !== undefined) return known;
+  if (known !== undefined && performance.now() < known.until) return known.digest;
   await assertRegistryAnswers(store, image);
-  const references = digestsOf(found).map((each) => `${imageRepositoryOf(image.source)}@${each}`);
+  // A passing failure with the index must not pin the image of this machine's architecture.
+  const all = digestsOf(found);
+  const references = (all.length > 1 ? all.slice(0, -1) : all).map(
+    (each) => `${imageRepositoryOf(image.source)}@${each}`,
+  );
   const digest = (await pullFirst(store, image, references)).replace(/.*@/, '');
-  store.confirmedDigests.set(key, digest);
+  store.confirmedDigests.set(key, { digest, until: performance.now() + confirmedMs });
   return digest;
 }
 

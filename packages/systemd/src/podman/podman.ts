@@ -76,7 +76,7 @@ export class Podman implements ContainerRuntime, ImageInspector {
   readonly #questions = new Map<string, Promise<LocalImage | null>>();
   /** The images that were refused after their pull, because they are for another processor. */
   readonly #foreignIds = new Set<string>();
-  readonly #confirmedDigests = new Map<string, string>();
+  readonly #confirmedDigests = new Map<string, { digest: string; until: number }>();
 
   constructor(options: PodmanOptions) {
     const { signal } = this.#closed;

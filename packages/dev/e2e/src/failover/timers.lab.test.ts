@@ -1,4 +1,5 @@
 // lab: 40 s
+// needs: root:trixie
 // suite: nightly
 import { Cluster } from '@muster/lab/cluster';
 import { untilText } from '@muster/lab/lab';
@@ -8,7 +9,7 @@ jest.setTimeout(240_000);
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await Cluster.up(2);
+  cluster = await Cluster.up(2, { system: 'trixie' });
 });
 afterAll(() => cluster?.lab.down());
 
@@ -43,4 +44,16 @@ test('a timer stops while its machine is cut off, and its run is made up for or 
   await untilText(() => musterctl('status || true'), /strict.timer has missed a run/);
   await untilText(() => musterctl('list-timers --no-legend --fields=result'), /^success\s+-\s*$/);
   expect([(await runsOn(1)).trim(), (await runsOn(2)).trim()]).toEqual(['plain', '']);
+});
+
+test('a restart of a timer that has fired does not look like another run', async () => {
+  const shown = (): Promise<string> => musterctl('list-timers -o json');
+  const lastOf = (text: string): unknown[] =>
+    JSON.parse(text).map(({ last, run }: { last: unknown; run: unknown }) => [last, run]);
+  const before = await shown();
+  await musterctl('restart plain.timer');
+  // A restart of musterd makes it read the timer anew.
+  await cluster.lab.sh(1, 'systemctl restart musterd');
+  await musterctl('restart strict.timer');
+  expect(lastOf(await shown())).toEqual(lastOf(before));
 });

@@ -59,6 +59,19 @@ test('sync pins a new tag, and then sees no drift', async () => {
   expect((await cli().musterctl('sync', 'units')).out).toMatch(/^Nothing new for app in \w+\.\n$/);
 });
 
+test('start --replace keeps the pin of a tag that stays', async () => {
+  const pin = `[X-Fleet]\nPinnedImage=${tag}@${digest}\n`;
+  const replace = async (text: string): Promise<string> => {
+    cli().unitFile('db.container', text);
+    const started = await cli().musterctl('start', '--no-block', '--replace', 'db.container');
+    expect(started).toMatchObject({ status: 0 });
+    return (await cli().musterctl('cat', 'db.service')).out;
+  };
+  await replace(container + pin);
+  expect(await replace(`${container}Environment=A=1\n`)).toMatch(/A=1[^]*PinnedImage=/);
+  expect(await replace(container.replace(':1', ':2'))).toMatch(/^(?![^]*PinnedImage=)[^]*web:2/);
+});
+
 test('without a digest, the tag is deployed', async () => {
   isRegistryUp = false;
   expect(await apply('--yes', 'units')).toMatchObject({

@@ -8,6 +8,8 @@ import {
   serializeUnitFile,
   tryParseUnitFile,
 } from '@muster/core/unit-file/parser';
+import { pinsToKeep } from '@muster/core/quadlet/choose-pins';
+import { imagePinsOf, withImagePins } from '@muster/core/quadlet/pinned-images';
 import { parseUnitName } from '@muster/core/unit-file/unit-name';
 import { isUnitGlob } from '@muster/project-files/directory/file-names';
 import { locationOfMergedLine } from '@muster/project-files/directory/merge-options';
@@ -252,10 +254,24 @@ async function readTexts(
   for (const source of sources) {
     const { name, path, merged } = source;
     if (path === null) continue;
-    if (merged === undefined) texts.set(source, await binder.text(name, path, readUnitFile(path)));
-    else texts.set(source, serializeUnitFile(await binder.unit(merged)));
+    const text =
+      merged === undefined
+        ? await binder.text(name, path, readUnitFile(path))
+        : serializeUnitFile(await binder.unit(merged));
+    texts.set(source, replace ? await withDeployedPins(connect(), name, text) : text);
   }
   return { texts, bundles: binder.finish() };
+}
+
+/** Keeps the pins of a replaced unit. Without them, its tag could bring a newer image to its data. */
+async function withDeployedPins(client: ApiClient, name: string, text: string): Promise<string> {
+  const file = /^Image\s*=/m.test(text) ? tryParseUnitFile(text) : null;
+  if (file === null || imagePinsOf(file).length > 0) return text;
+  const stored = await client.unit(name);
+  const pins = stored === null ? [] : pinsToKeep({ ...file, name }, new Map([[name, stored]]));
+  return pins.length === 0
+    ? text
+    : serializeUnitFile({ options: withImagePins(file.options, pins) });
 }
 
 function requestFor(
