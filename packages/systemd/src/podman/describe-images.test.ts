@@ -76,7 +76,8 @@ test('a failed pull of the index does not pin one architecture', async () => {
 test('a digest is confirmed again after ten minutes', async () => {
   const { pulls, digest } = machine({});
   await digest();
-  using _later = jest.spyOn(performance, 'now').mockReturnValue(performance.now() + 600_001);
-  await digest();
+  const later = performance.now() + 600_001;
+  const now = jest.spyOn(performance, 'now').mockReturnValue(later);
+  await digest().finally(() => now.mockRestore());
   expect(pulls).toHaveLength(2);
 });

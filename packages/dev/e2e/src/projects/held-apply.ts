@@ -46,7 +46,11 @@ export async function holdApply(socket: string, args: readonly string[]): Promis
     let wasHeld = false;
     proxy.on('request', (incoming, response) => {
       const release = (): Promise<number | null> => forward(socket, incoming, response);
-      if (wasHeld || incoming.method !== 'POST' || incoming.url?.endsWith('/revisions') !== true) {
+      if (
+        wasHeld ||
+        incoming.method !== 'POST' ||
+        !/\/revisions(?:\?|$)/.test(incoming.url ?? '')
+      ) {
         void release();
         return;
       }
