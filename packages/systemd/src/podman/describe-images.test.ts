@@ -14,12 +14,14 @@ function machine({
   hasImage = true,
   status = 0 as number | null,
   errorText = '',
+  now = (): number => 0,
 }) {
   const pulls: string[] = [];
   const store: Parameters<typeof describeImages>[0] = {
     directory: '',
     specifiers: {},
     confirmedDigests: new Map(),
+    now,
     podman: async () =>
       JSON.stringify([{ Id: 'a', Digest: 'own', RepoDigests: ['web@own', 'web@index'] }]),
     probe: async () => ({
@@ -74,10 +76,10 @@ test('a failed pull of the index does not pin one architecture', async () => {
 });
 
 test('a digest is confirmed again after ten minutes', async () => {
-  const { pulls, digest } = machine({});
+  let time = 0;
+  const { pulls, digest } = machine({ now: () => time });
   await digest();
-  const later = performance.now() + 600_001;
-  const now = jest.spyOn(performance, 'now').mockReturnValue(later);
-  await digest().finally(() => now.mockRestore());
+  time = 600_000;
+  await digest();
   expect(pulls).toHaveLength(2);
 });

@@ -25,6 +25,8 @@ interface ImageStore {
   readonly probe: (...args: string[]) => Promise<ProgramResult>;
   /** The results of `digestInRegistry`, which save a sync of a refused commit from a registry's rate limit. */
   readonly confirmedDigests: Map<string, { readonly digest: string; readonly until: number }>;
+  /** Returns a monotonic time in ms. */
+  readonly now: () => number;
   readonly has: (image: NeededImage) => Promise<boolean>;
   readonly pull: (image: ImageToPull) => Promise<void>;
   /** Runs pulls, and records the image whose name they return, so that it is removed once unused. */
@@ -82,7 +84,7 @@ export async function describeImages(
 async function digestInRegistry(store: ImageStore, image: NeededImage, found: Inspected) {
   const key = `${image.source} ${found.Id}`;
   const known = store.confirmedDigests.get(key);
-  if (known !== undefined && performance.now() < known.until) return known.digest;
+  if (known !== undefined && store.now() < known.until) return known.digest;
   await assertRegistryAnswers(store, image);
   // A passing failure with the index must not pin the image of this machine's architecture.
   const all = digestsOf(found);
@@ -90,7 +92,7 @@ async function digestInRegistry(store: ImageStore, image: NeededImage, found: In
     (each) => `${imageRepositoryOf(image.source)}@${each}`,
   );
   const digest = (await pullFirst(store, image, references)).replace(/.*@/, '');
-  store.confirmedDigests.set(key, { digest, until: performance.now() + confirmedMs });
+  store.confirmedDigests.set(key, { digest, until: store.now() + confirmedMs });
   return digest;
 }
 

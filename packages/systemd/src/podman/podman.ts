@@ -160,6 +160,7 @@ export class Podman implements ContainerRuntime, ImageInspector {
           probe: (...args) =>
             runProgram(['podman', ...args], { ...this.#command, timeoutMs: registryTimeoutMs }),
           confirmedDigests: this.#confirmedDigests,
+          now: () => performance.now(),
           has: async (image) => (await this.#find(image)) !== null,
           pull: (image) => this.#pulls.pull(image, signal),
           track: (image, pulls) => this.#track(image, pulls),
