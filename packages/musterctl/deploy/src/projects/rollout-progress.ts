@@ -88,10 +88,15 @@ export class RolloutProgressPrinter {
 
   /** Says once that the new version serves, and what the rollout still waits for. */
   showServing(
-    { serving, units, checksErrors }: Pick<RolloutBody, 'serving' | 'units' | 'checksErrors'>,
+    {
+      serving,
+      units,
+      checksErrors,
+      undoes,
+    }: Pick<RolloutBody, 'serving' | 'units' | 'checksErrors' | 'undoes'>,
     elapsedMs: number,
   ): void {
-    if (serving === undefined || this.#hasShownServing || this.#isLeadersUndo) return;
+    if (serving === undefined || this.#hasShownServing || undoes !== undefined) return;
     this.#hasShownServing = true;
     const others = units
       .filter(({ state }) => state !== 'done' && state !== 'skipped')
