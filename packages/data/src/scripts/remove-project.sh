@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Deletes the directories and disk images of a project with limits. Needs directories.sh.
+# Deletes the directories, disk images and timer stamps of a project with limits. Needs directories.sh.
 # Argument: the project.
 
 readonly PROJECT=${1:?}
@@ -29,4 +29,5 @@ done
 for path in /var/cache{/private,}/muster-build/"$PROJECT"; do
   remove_path "$path"
 done
+rm -f /var/lib/systemd/timers/stamp-"$PROJECT"{.timer,-*.timer}
 sync -f /var/lib
