@@ -70,14 +70,31 @@ test.each([
   ['move', 6000, 1000],
   ['move', 4000, 5000],
   ['restore', undefined, 5000],
-])('after a %s of data that ends at %s, runs count from %i', (kind, endedAt, since) => {
+] as const)('after a %s of data that ends at %s, runs count from %i', (kind, endedAt, since) => {
   const cluster = withTimer();
   const timer = cluster.units.get('job.timer');
   if (timer === undefined) throw new Error('there is no timer');
   cluster.units.set('job.timer', { ...timer, origin: { by: 'kim', at: 5000 } });
   const names = ['job.timer'];
   const origin = { by: 'kim', at: 1000 };
-  const operation = { kind, units: names, launched: names, origin, endedAt };
-  cluster.dataOperations = new Map([['job.service', operation as unknown as DataOperation]]);
+  const operation: DataOperation = {
+    kind,
+    unit: 'job.service',
+    id: 'a',
+    to: 'm2',
+    phase: endedAt === undefined ? 'starting' : 'over',
+    units: names,
+    launched: names,
+    loaded: [],
+    paths: [],
+    oldData: [],
+    attempts: 1,
+    origin,
+    requestedAt: 1,
+    messages: [],
+    endedAt,
+    modRevision: 1,
+  };
+  cluster.dataOperations = new Map([['job.service', operation]]);
   expect(assignmentIn(cluster).catchUp).toMatchObject({ since });
 });

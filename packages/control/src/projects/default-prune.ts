@@ -15,7 +15,7 @@ import { templateOf } from '@muster/core/unit-file/unit-name';
 import type { WantedProjectContent } from './wanted-units.ts';
 
 /*
- * Decides which dropped units go without `--prune`. Whatever goes must be able to come back
+ * Decides which dropped units go without `--prune`. Each of them must be able to come back
  * unharmed, with the next apply or a rollback.
  */
 

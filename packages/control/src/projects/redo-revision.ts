@@ -8,7 +8,7 @@ import { renderRollout } from './render-projects.ts';
 
 /**
  * Deploys the revision that the leader has just rolled back again, as a new one. Returns null if
- * there is none. Whoever retries a stuck rollback does not want the failed code back.
+ * there is none. The retry of a stuck rollback must not bring the failed code back.
  * @throws {RequestError} while the rollback is under way
  */
 export async function redoUndoneRevision(

@@ -189,7 +189,7 @@ export interface Systemd {
   onChange(listener: () => void): Unsubscribe;
 }
 
-/** What muster adds to a timer without changing its file. */
+/** These settings are added to a timer without changing its file. */
 export interface TimerSettings {
   readonly name: string;
   /** The timer is stopped and marked as fenced at `stopAt`. Units that depend on it run on. */

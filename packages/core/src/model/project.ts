@@ -120,7 +120,7 @@ export interface ProjectRevision extends RevisionContent {
   readonly overlays?: readonly string[];
   /** The leader undoes it if a unit fails. */
   readonly isAtomic?: true;
-  /** Nobody has asked for `isAtomic`, so a failure that a repair by hand can end is not undone. */
+  /** `isAtomic` is only the default, so a failure that a repair by hand can end is not undone. */
   readonly isAtomicByDefault?: true;
   /** For an undo by the leader: the revision that has failed, how, and the run with the log. */
   readonly undoes?: {

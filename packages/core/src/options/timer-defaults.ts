@@ -7,7 +7,7 @@ import { oneShotTimerOptions } from './service-type.ts';
 /** How late a run may be made up for if the timer has no `Persistent=`. */
 const catchUpLimitMs = 15 * 60_000;
 
-/** What a timer's file allows muster to do about partitions and missed runs. */
+/** The handling of partitions and missed runs that a timer's file allows. */
 export interface TimerDefaults {
   /** Whether the timer stops without a lease, provided that it can fail over. */
   readonly mayNeedLease: boolean;

@@ -43,7 +43,7 @@ interface Deployment {
   readonly paths: readonly string[];
   readonly tree: FileSystemReader;
   readonly units: readonly DirectoryUnit[];
-  /** What the environment puts before the names of the units. */
+  /** The environment's prefix for the names of the units. */
   readonly prefix: string;
 }
 
