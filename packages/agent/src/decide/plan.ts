@@ -49,8 +49,11 @@ import {
   isRunningOrChanging,
 } from './predicates.ts';
 import { fencingEpochOf, planAdoptionAfterRestore } from './kept.ts';
+import { requestForLoaded } from './loaded-units.ts';
 import { credentialCheckpointFields, needsNewCredentials } from './new-credentials.ts';
 import { isAwaitingRunPermit, nextRunMark, systemdJobForOnceUnit } from './once.ts';
+import { isOutdated, newCredentials, noJob, pendingRestart, request } from './run-request.ts';
+import type { RunRequest } from './run-request.ts';
 import { noOpTask } from './unit-task.ts';
 import type { JobType, MachineFacts, UnitInput, UnitTask } from './unit-task.ts';
 
@@ -146,23 +149,9 @@ function startsUnit(job: JobType | null): boolean {
   return job === 'start' || job === 'restart';
 }
 
-interface RunRequest {
-  readonly job: JobType | null;
-  readonly reason: string;
-  readonly isHealing: boolean;
-  /** Leaves `MUSTER_EPOCH` unchanged, because systemd may restart the unit before the job runs. */
-  readonly keepsEpoch?: true;
-}
-
-/** A request that follows from the assignment, not from healing. */
-function request(job: JobType | null, reason: string): RunRequest {
-  return { job, reason, isHealing: false };
-}
-const newCredentials = request('restart', 'new secrets');
 const resubmitted = request('restart', 'destroyed and submitted again');
 const relaunched = request('start', 'launched again after a stop');
 const adopted = request(null, 'adopted: it had been started');
-const noJob = request(null, 'assignment recorded');
 
 /** Chooses the job for a launched unit. Returns null to wait for a restart that is queued. */
 function requestForLaunched(
@@ -227,11 +216,6 @@ function requestForLaunched(
   return noJob;
 }
 
-/** Returns whether a unit that was started with this file needs a restart for the assigned one. */
-function isOutdated({ assignment, equivalentHashes = [] }: UnitInput, hash: string): boolean {
-  return hash !== assignment?.hash && !equivalentHashes.includes(hash);
-}
-
 function requestAfterRestart(
   input: UnitInput,
   checkpoint: UnitCheckpoint,
@@ -256,31 +240,6 @@ function requestForAdopted(
   if (isOutdated(input, begins.hash)) return request('restart', 'new content');
   if (begins.restarts < assignment.restarts) return request('restart', 'restart requested');
   return needsNewCredentials(assignment, begins, input.loaded) ? newCredentials : adopted;
-}
-
-function requestForLoaded(input: UnitInput, assignment: Assignment): RunRequest | null {
-  const { checkpoint, loaded } = input;
-  if (checkpoint === null) return request(null, 'loaded here');
-  const wasLaunched = checkpoint.desiredState === 'launched' || checkpoint.pending !== null;
-  const isSame = checkpoint.incarnation === assignment.incarnation;
-  const isStopRequested = isSame && checkpoint.restarts < assignment.restarts;
-  if (!isRunningOrChanging(loaded) && loaded?.job == null) {
-    // A person or a timer may have started it since systemd was last asked.
-    return isStopRequested ? request('stop', 'stop requested') : noJob;
-  }
-  const isRestartPending = checkpoint.desiredState === 'loaded' && checkpoint.pending === 'restart';
-  const hasOldCredentials =
-    assignment.run === undefined && needsNewCredentials(assignment, checkpoint, loaded);
-  if (wasLaunched && !(isRestartPending && hasOldCredentials))
-    return request('stop', 'desired state is loaded');
-  // Whatever is running belongs to the destroyed unit, even if a timer or a person started it.
-  if (!isSame) return request('stop', 'destroyed and submitted again');
-  if (isStopRequested) return request('stop', 'stop requested');
-  if (!hasOldCredentials) return noJob;
-  const progress = pendingRestart(input);
-  if (progress === 'due' || needsNewCredentials(assignment, checkpoint.begins ?? {}, loaded))
-    return newCredentials;
-  return progress === 'queued' ? null : noJob;
 }
 
 /** Returns whether the unit was taken away and assigned again while the agent could not see it. */
@@ -358,26 +317,6 @@ function isSameCheckpoint(a: UnitCheckpoint | null, b: UnitCheckpoint): boolean 
     a.pending === b.pending &&
     a.wasStarted === b.wasStarted
   );
-}
-
-/**
- * Returns the progress of a restart whose outcome the agent has not saved. It is `queued` if
- * systemd has a job that will start a new run. If it is unclear whether the restart has happened,
- * the result is `due`, so that the agent requests it again.
- *
- * It is `done` if a run has begun after the checkpoint, whoever started it: the unit file and the
- * credentials were in place by then.
- */
-function pendingRestart(input: UnitInput): 'due' | 'queued' | 'done' {
-  const { checkpoint, loaded, invocationId } = input;
-  const before = checkpoint?.pending === 'restart' ? checkpoint.begins?.after : undefined;
-  if (before === undefined || loaded === null) return 'due';
-  // When the old run has ended, systemd turns the restart into a start.
-  if (loaded.job === 'restart' || (loaded.job === 'start' && !isRunningOrChanging(loaded)))
-    return 'queued';
-  const isEnding = loaded.job === 'stop' || loaded.activeState === 'deactivating';
-  const runs = isRunningOrChanging(loaded) && !isEnding && !isAutoRestartSubState(loaded.subState);
-  return runs && invocationId != null && invocationId !== before ? 'done' : 'due';
 }
 
 /**
