@@ -380,18 +380,26 @@ export class Applier {
 
   #fail(task: UnitTask, error: unknown): void {
     const { log } = this.#options;
-    // Registries limit the pulls of each address, and count those that fail.
-    const longestMs = error instanceof ImagePullError ? 10 * 60_000 : 30_000;
-    const delayMs = this.#delay(task, 500, longestMs);
+    const delayMs = this.#delay(task, 500, longestDelayMs(error));
     const isOutage =
       error instanceof SystemdUnavailableError || error instanceof StoreUnavailableError;
+    const isLogged =
+      error instanceof RefusedHere && this.#problems.get(task.unit)?.text === error.message;
     // An outage of systemd or etcd is not published as a problem of the unit.
     if (!isOutage) this.#problems.set(task.unit, problemFromError(error, task.revision));
+    if (isLogged) return;
     log.warn(
       { err: error, unit: task.unit, reason: task.reason, delayMs },
       'cannot carry out a task for a unit now',
     );
   }
+}
+
+function longestDelayMs(error: unknown): number {
+  // A refusal is cheap to repeat, and whoever has removed its cause applies again at once.
+  if (error instanceof RefusedHere) return 500;
+  // Registries limit the pulls of each address, and count those that fail.
+  return error instanceof ImagePullError ? 10 * 60_000 : 30_000;
 }
 
 /**

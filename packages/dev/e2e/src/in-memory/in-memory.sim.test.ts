@@ -481,6 +481,17 @@ test('a unit of the host that gets the name of a unit of muster is not stopped w
   expect([...(await systemd.files())]).toEqual([]);
 });
 
+test('a unit that has long been refused starts as soon as the unit of the host is gone', async () => {
+  await begin(1);
+  const { systemd } = cluster.machine(1);
+  systemd.addHostUnit('a.service', 'fragment');
+  await cluster.write('a.service', sleeper);
+  await cluster.clock.advance(70_000);
+  systemd.removeHostUnit('a.service');
+  await cluster.clock.advance(1000);
+  expect(jobsOf(1, 'a.service')).toEqual(['start']);
+});
+
 test('a flapping unit causes a limited rate of writes', async () => {
   await begin(1);
   await cluster.write('a.service', sleeper);
