@@ -10,7 +10,6 @@ import {
   oneShotTimerOptions,
   repeatingTimerOptions,
 } from '../options/service-type.ts';
-import { timerIntervalMs } from '../options/timer-interval.ts';
 import { quadletSections } from '../quadlet/file-names.ts';
 import { declaredQuadletTypes } from '../quadlet/stored-text.ts';
 import { firstFewSentences } from '../text/first-few.ts';
@@ -61,7 +60,6 @@ export function checkUnitFile(file: UnitFile, name: string): UnitFileCheck {
       ...install.warnings,
       ...misreadText(file),
       ...overriddenOptionWarnings(file),
-      ...repeatedDelayWarnings(file),
       // The clients of a route need no name in .muster.
       ...(requirements.routes ? [] : missingDnsNameWarnings(name, requirements.resources)),
       ...credentialWarnings(file, name),
@@ -72,19 +70,6 @@ export function checkUnitFile(file: UnitFile, name: string): UnitFileCheck {
     ],
     systemdRefusals,
   };
-}
-
-/** One more run does no harm to a job that runs this often anyway. */
-const frequentMs = 5 * 60_000;
-
-/** systemd counts `OnActiveSec=` anew at each reload, as long as the timer waits for any time. */
-function repeatedDelayWarnings(file: UnitFile): string[] {
-  const has = (option: string): boolean => optionValues(file, 'Timer', option).length > 0;
-  if (!has('OnActiveSec') || !repeatingTimerOptions.some(has)) return [];
-  if (timerIntervalMs(file) <= frequentMs) return [];
-  return [
-    'OnActiveSec= runs the job again after each reload of systemd, which a change of any unit on the machine can cause: use OnBootSec= instead',
-  ];
 }
 
 function contentProblems(file: UnitFile, name: string): string[] {

@@ -1,4 +1,3 @@
-import { checkUnitFile } from '../lint/check-unit-file.ts';
 import { formatTimeSpan } from '../text/time-span.ts';
 import { parseUnitFile } from '../unit-file/parser.ts';
 import { timerIntervalMs } from './timer-interval.ts';
@@ -23,15 +22,4 @@ test.each([
   ['OnBootSec=1min', 'infinity'],
 ])('the interval of %j is %s', (lines, interval) => {
   expect(formatTimeSpan(timerIntervalMs(timer(lines)))).toBe(interval);
-});
-
-test.each([
-  ['OnActiveSec=1s\nOnCalendar=daily', 1],
-  ['OnActiveSec=0\nOnUnitActiveSec=10h', 1],
-  ['OnActiveSec=1s\nOnUnitInactiveSec=30s', 0],
-  ['OnActiveSec=1h', 0],
-  ['OnBootSec=1s\nOnUnitActiveSec=1d', 0],
-])('%j gets %i warnings that a reload repeats the job', (lines, count) => {
-  const { warnings } = checkUnitFile(timer(lines), 'job.timer');
-  expect(warnings.filter((warning) => warning.startsWith('OnActiveSec='))).toHaveLength(count);
 });

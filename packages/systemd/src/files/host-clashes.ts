@@ -10,7 +10,7 @@ import { unitOwnedDirectories } from '@muster/core/confinement/sandbox';
 import { tryParseUnitFile } from '@muster/core/unit-file/parser';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
 import { healthCheckUnitPrefix, execUnitNamePrefix } from '../dbus/unit-names.ts';
-import { persistentDropInName, readManagedUnitFile } from './unit-files.ts';
+import { readManagedUnitFile, timerDropInNames } from './unit-files.ts';
 
 /* A confined project owns all names with its prefix, but the host may already use such names. */
 
@@ -62,9 +62,10 @@ export function findHostUnit(units: readonly string[], root = '/'): string | nul
 
 /** `musterctl data restore` keeps units from starting with a drop-in, which locks.sh writes. */
 function hasOnlyOwnDropIns(path: string): boolean {
-  const hasOnly = (name: string): boolean => pathsIn(path).every((file) => basename(file) === name);
-  if (path.endsWith('.timer.d')) return hasOnly(persistentDropInName);
-  return path.endsWith('.service.d') && hasOnly('muster-data-restore.conf');
+  const hasOnly = (names: readonly string[]): boolean =>
+    pathsIn(path).every((file) => names.includes(basename(file)));
+  if (path.endsWith('.timer.d')) return hasOnly(timerDropInNames);
+  return path.endsWith('.service.d') && hasOnly(['muster-data-restore.conf']);
 }
 
 /** Returns an error message if systemd would hand a directory of the host to the project. */

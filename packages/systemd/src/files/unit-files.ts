@@ -42,7 +42,10 @@ const markerLine = (hash: string): string =>
 const temporaryPrefix = '.muster-tmp-';
 
 /** The drop-in that makes systemd keep a timer's stamp, and make up for a run when it starts. */
-export const persistentDropInName = 'muster-persistent.conf';
+const persistentDropInName = 'muster-persistent.conf';
+/** The drop-in of `elapsed-delays.ts`. It sorts first, so that it resets no times of the host's. */
+const timesDropInName = '00-muster-times.conf';
+export const timerDropInNames = [persistentDropInName, timesDropInName];
 
 interface FileState {
   readonly stamp: string;
@@ -92,7 +95,7 @@ export class ManagedUnitFiles {
       else this.#allowManualJobs(name);
     }
     for (const name of this.#links.load()) {
-      const text = this.#textOf(name);
+      const text = this.textOf(name);
       const links = text === null ? [] : this.#linksOf(name, text);
       if (typeof links === 'string') continue;
       this.#links.make(name, links);
@@ -162,6 +165,7 @@ export class ManagedUnitFiles {
     if (hash === file.hash && areLinked) return { type: 'written' };
     if (!areLinked) this.#links.make(name, links);
     if (hash !== file.hash) {
+      if (name.endsWith('.timer')) this.setTimes(name, null);
       const composed = addMusterLines(name, file.text, this.#guardDirectory);
       this.#replace(path, markerLine(file.hash) + composed);
       const isBound = hasLeaseGuardDependency(composed);
@@ -177,24 +181,33 @@ export class ManagedUnitFiles {
    * new unit file or a stop.
    */
   setPersistent(name: string, isPersistent: boolean, isLoaded = false): void {
+    const lines = isPersistent ? 'Persistent=yes\n' : null;
+    this.#setTimerDropIn(name, persistentDropInName, lines, isLoaded && isPersistent);
+  }
+
+  /** Adds or removes the lines that replace a timer's times. A new unit file removes them too. */
+  setTimes(name: string, lines: string | null): void {
+    this.#setTimerDropIn(name, timesDropInName, lines, true);
+  }
+
+  #setTimerDropIn(name: string, dropIn: string, lines: string | null, reloads: boolean): void {
     const directory = `${this.directory}/${name}.d`;
-    const path = `${directory}/${persistentDropInName}`;
-    if (existsSync(path) === isPersistent) return;
-    if (isPersistent) {
-      withWriteErrorPath(path, () => {
-        if (isLoaded) this.#links.requireReload();
-        mkdirSync(directory, { recursive: true, mode: 0o755 });
-      });
-      this.#replace(path, '# Written by muster.\n[Timer]\nPersistent=yes\n');
-    } else {
+    const path = `${directory}/${dropIn}`;
+    if (existsSync(path) === (lines !== null)) return;
+    if (reloads) withWriteErrorPath(path, () => this.#links.requireReload());
+    if (lines === null) {
       rmSync(path);
       succeeds(() => rmdirSync(directory));
+    } else {
+      withWriteErrorPath(path, () => mkdirSync(directory, { recursive: true, mode: 0o755 }));
+      this.#replace(path, `# Written by muster.\n[Timer]\n${lines}`);
     }
     this.#touchDirectory();
   }
 
   remove(name: string): void {
-    if (name.endsWith('.timer')) this.setPersistent(name, false);
+    if (name.endsWith('.timer'))
+      for (const dropIn of timerDropInNames) this.#setTimerDropIn(name, dropIn, null, false);
     this.#links.removeExcept(name, []);
     if (typeof this.#hashAt(name) !== 'string') return;
     unlinkSync(join(this.directory, name));
@@ -245,7 +258,7 @@ export class ManagedUnitFiles {
   }
 
   /** Returns the original text of muster's file, or null if it is missing or was edited. */
-  #textOf(name: string): string | null {
+  textOf(name: string): string | null {
     if (!this.#hashAt(name)) return null;
     return readManagedUnitFile(join(this.directory, name))?.text ?? null;
   }

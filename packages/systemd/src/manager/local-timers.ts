@@ -15,7 +15,7 @@ import { timerStampDirectory } from '../files/locations.ts';
 import { replaceFile } from '../files/replace-file.ts';
 import type { SystemdOptions } from './systemd-options.ts';
 
-const timerInterface = 'org.freedesktop.systemd1.Timer';
+export const timerInterface = 'org.freedesktop.systemd1.Timer';
 
 export class LocalTimers implements SystemdTimers {
   readonly #calls: ManagerCalls;

@@ -229,13 +229,14 @@ class LocalSystemd implements Systemd {
       hostDirectories: await this.#hostDirectories,
       startGuard: () => startLeaseGuard(this.#calls, this.#options.clock),
     });
-    this.#timerSettings.apply(name);
+    this.#timerSettings.fileChanged(name);
     return result;
   }
 
   async removeFile(name: string): Promise<void> {
     this.#execWaits.forget(name);
     this.#units.remove(name);
+    this.#timerSettings.fileChanged(name);
     if (name.endsWith('.timer')) this.timers.forgetMissed(name);
     writeRunMark(this.#options.guardDirectory, name, null, this.#options);
   }

@@ -5,12 +5,16 @@ import type { ManagerCalls } from '../dbus/manager-calls.ts';
 import { leaseGuardUnitName } from '../files/lease-binding.ts';
 import { CannotWriteError } from '../files/replace-file.ts';
 import type { LeaseBoundUnits } from '../lease-guard/lease-bound-units.ts';
+import { hasElapsed, readFirstDelay } from './elapsed-delays.ts';
+import type { FirstDelay } from './elapsed-delays.ts';
 
 /** Writes what `Systemd.configureTimers` asks for, and keeps the lease guard running for timers. */
 export class TimerSettingsKeeper {
   readonly #units: LeaseBoundUnits;
   readonly #calls: ManagerCalls;
   readonly #log: ClockAndLog['log'];
+  /** The delays of the timers' files, as far as they have been read since they were written. */
+  readonly #delays = new Map<string, FirstDelay | null>();
   #wanted: ReadonlyMap<string, TimerSettings> = new Map();
   #loaded: ReadonlyMap<string, LoadedUnit> = new Map();
 
@@ -23,15 +27,22 @@ export class TimerSettingsKeeper {
   async update(timers: readonly TimerSettings[], loaded: readonly LoadedUnit[]): Promise<void> {
     this.#wanted = new Map(timers.map((timer) => [timer.name, timer]));
     this.#loaded = new Map(loaded.map((unit) => [unit.name, unit]));
-    for (const { name } of timers) this.apply(name);
+    for (const { name } of timers) this.#apply(name);
+    await Promise.all(timers.map(({ name }) => this.#dropElapsedDelay(name)));
 
     const isActive = (name: string): boolean => this.#loaded.get(name)?.activeState === 'active';
     if (isActive(leaseGuardUnitName) || this.#loaded.get(leaseGuardUnitName)?.job != null) return;
     if (this.#units.timers.values().some(isActive)) await this.startGuard();
   }
 
+  /** Call this when a unit's file has been written or removed. */
+  fileChanged(name: string): void {
+    this.#delays.delete(name);
+    this.#apply(name);
+  }
+
   /** Does nothing until muster has a file for the timer, because the name may be the host's. */
-  apply(name: string): void {
+  #apply(name: string): void {
     const wanted = this.#wanted.get(name);
     if (wanted === undefined || !this.#units.files.has(name)) return;
     try {
@@ -40,6 +51,20 @@ export class TimerSettingsKeeper {
     } catch (err) {
       if (!(err instanceof CannotWriteError)) throw err;
       this.#log.warn({ unit: name, err }, 'cannot write the settings of a timer');
+    }
+  }
+
+  async #dropElapsedDelay(name: string): Promise<void> {
+    const { files } = this.#units;
+    const delay = this.#delays.getOrInsertComputed(name, () => readFirstDelay(files.textOf(name)));
+    if (delay === null) return;
+    try {
+      const isActive = this.#loaded.get(name)?.activeState === 'active';
+      const isOver = isActive && (await hasElapsed(this.#calls, name, delay));
+      files.setTimes(name, isOver ? delay.laterTimes : null);
+    } catch (err) {
+      if (!(err instanceof CannotWriteError || err instanceof SystemdRefusedError)) throw err;
+      this.#log.warn({ unit: name, err }, 'cannot keep a reload from firing a timer again');
     }
   }
 

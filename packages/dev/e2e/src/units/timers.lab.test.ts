@@ -127,3 +127,24 @@ test('the record of a timer ends with the unit [nightly]', async () => {
   await cluster.destroy(['d-0.timer']);
   await untilText(isStored, 'false');
 });
+
+test('a reload does not count OnActiveSec= anew, but a restart of the timer does [nightly]', async () => {
+  const runs = () => cluster.lab.sh(1, 'touch /run/first.runs; wc -l < /run/first.runs');
+  const times = () => cluster.lab.sh(1, 'systemctl show -P TimersMonotonic first.timer');
+  const job = `[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo >> /run/first.runs'\n`;
+  const here = `[X-Fleet]\nMachineID=${id(1)}\n`;
+  const timer = '[Timer]\nOnActiveSec=1s\nOnUnitActiveSec=10h\nAccuracySec=1ms\n';
+  await cluster.launch([{ name: 'first.service', file: job + here }], 'loaded');
+  await cluster.launch([{ name: 'first.timer', file: timer + here }]);
+  await untilText(runs, '1');
+
+  await untilText(times, /^\{ OnUnitActiveUSec=10h [^{]*$/);
+  await cluster.lab.sh(1, 'systemctl daemon-reload');
+  await untilListed('first', 'next', /in (?:9|10)h/);
+  expect(await runs()).toBe('1');
+
+  await musterctl('restart first.timer');
+  await untilText(runs, '2');
+  await cluster.destroy(['first.timer', 'first.service']);
+  expect(await cluster.lab.sh(1, 'find /run -name "first.timer*"')).toBe('');
+});
