@@ -45,9 +45,8 @@ export function checkQuadlet(
     const problem = `section [${quadletSections[wrong]}] belongs into a .${wrong} file of its own`;
     return { problems: [problem], warnings: [] };
   }
-  const stopsOnPartition = requirements.onPartition === 'stop';
   const problems = [...optionProblems(file, name, type), ...fileProblems(file, fileName)];
-  if (stopsOnPartition) problems.push(...cgroupProblems(file));
+  if (requirements.onPartition === 'stop') problems.push(...cgroupProblems(file));
   // Only the template gets the warnings, so that they are not repeated for each instance.
   if (templateOf(name) !== null) return { problems, warnings: [] };
   const warnings = [
@@ -57,8 +56,6 @@ export function checkQuadlet(
     ...timeoutWarnings(file),
     ...unreadableCredentials(file),
   ];
-  if (type === 'pod' && stopsOnPartition)
-    warnings.push('OnPartition=stop of a pod does not kill its containers: each needs it as well');
   return { problems, warnings };
 }
 

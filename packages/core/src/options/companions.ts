@@ -10,7 +10,7 @@ import {
   templateOf,
 } from '../unit-file/unit-name.ts';
 import { isNamedByMachineOf } from './machine-of.ts';
-import { readUnitListOption, unique } from './option-values.ts';
+import { fleetSection, readUnitListOption, unique } from './option-values.ts';
 import { dependencyWarnings, parseRequirements } from './requirements.ts';
 
 /** Another unit that is in the cluster, or that is checked in the same command. */
@@ -42,8 +42,9 @@ interface Companion {
 /** Returns the units that `companionWarnings` will pass to `find`. */
 export function companionUnitNames(file: UnitFile, name: string): string[] {
   const names = companionsOf(file, name).flatMap(({ unit, template }) => [unit, template]);
-  const required = podUnitOf(file, name)
-    ? readUnitListOption(file, name, 'Unit', ['Requires', 'BindsTo'])
+  const pod = podUnitOf(file, name);
+  const required = pod
+    ? [pod, ...readUnitListOption(file, name, 'Unit', ['Requires', 'BindsTo'])]
     : [];
   return unique([...names.filter((each) => each !== null), ...required]);
 }
@@ -54,7 +55,19 @@ export function companionUnitNames(file: UnitFile, name: string): string[] {
  * @param find - returns null if the unit is not known
  */
 export function companionWarnings(file: UnitFile, name: string, find: FindUnit): string[] {
-  return [...startedUnitWarnings(file, name, find), ...podDependencyWarnings(file, name, find)];
+  return [startedUnitWarnings, podDependencyWarnings, partitionWarnings].flatMap((warnings) =>
+    warnings(file, name, find),
+  );
+}
+
+/** A project needs this warning only for timers and paths, because it adds the other lines. */
+function partitionWarnings(file: UnitFile, name: string, find: FindUnit): string[] {
+  const policyOf = (own?: UnitFile) => own && lastOption(own, fleetSection, 'OnPartition');
+  const [pod, started] = [podUnitOf(file, name), triggeredUnit(file, name)];
+  if (pod !== null && policyOf(file) === null && policyOf(find(pod)?.file) === 'stop')
+    return [`OnPartition=stop of ${pod} does not kill this container: add it here as well`];
+  if (started === null || policyOf(file) !== 'stop' || policyOf(find(started)?.file)) return [];
+  return [`OnPartition=stop does not apply to ${started}: give that OnPartition=stop or keep`];
 }
 
 /** The members of a pod share its machine, so they need no `MachineOf=` for each other. */

@@ -1,6 +1,5 @@
 import { onPartitionPolicies } from '../model/assignment.ts';
 import type { OnPartition } from '../model/assignment.ts';
-import type { UnitFileFindings } from '../unit-file/findings.ts';
 import { parseUnitName } from '../unit-file/unit-name.ts';
 
 /**
@@ -13,18 +12,14 @@ const stoppable: ReadonlySet<string> = new Set(['service', 'socket', 'timer', 'p
 export function readOnPartition(
   value: string | null,
   unit: string,
-): UnitFileFindings & { onPartition: OnPartition } {
+): { onPartition: OnPartition; problems: string[] } {
   const onPartition = onPartitionPolicies.find((known) => known === value) ?? 'keep';
   const { type } = parseUnitName(unit);
   const problems: string[] = [];
   if (value !== null && value !== onPartition) {
     problems.push(`OnPartition=${value} is neither keep nor stop`);
   }
-  if (onPartition === 'keep' || type === 'service') return { onPartition, problems, warnings: [] };
-  if (stoppable.has(type)) {
-    const warning = `OnPartition=stop of a .${type} does not apply to the unit that it starts: add it there as well`;
-    return { onPartition, problems, warnings: [warning] };
-  }
+  if (onPartition === 'keep' || stoppable.has(type)) return { onPartition, problems };
   const problem = `OnPartition=stop is not possible for a .${type}: only a service, socket, timer or path is certainly gone when it was stopped`;
-  return { onPartition, problems: [problem], warnings: [] };
+  return { onPartition, problems: [problem] };
 }

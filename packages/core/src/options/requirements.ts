@@ -212,7 +212,6 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
       ...machineOfWarnings(requirements, name),
       ...globWarnings(requirements),
       ...replacesWarnings(requirements, name),
-      ...partition.warnings,
       ...availabilityWarnings(requirements.availability, hasToStopFirst),
       ...preferenceFindings.warnings,
       ...reserving.warnings,

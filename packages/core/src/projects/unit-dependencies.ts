@@ -16,6 +16,7 @@ import { fleetSection, readUnitListOption } from '../options/option-values.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { parseUnitName, templateOf } from '../unit-file/unit-name.ts';
+import { unitsInheritingStop } from './partition-heirs.ts';
 
 /**
  * systemd resolves a dependency on its own machine, so the units of a project that depend on each
@@ -153,7 +154,8 @@ function mayArriveFirst(
 }
 
 /**
- * Returns the lines that keep units together with their mounts, slices and targets, by unit.
+ * Returns the lines that keep units together with their mounts, slices and targets, and an
+ * inherited `OnPartition=`, by unit.
  *
  * A mount follows its service and never the reverse, because that could take a service away from
  * its data. So the service reaches a machine first. `Requires=` makes systemd refuse to start it
@@ -165,6 +167,8 @@ export function impliedDependencyLines(
   isChanged: (unit: string) => boolean,
 ): Map<string, UnitOption[]> {
   const lines = new Map<string, UnitOption[]>();
+  for (const unit of unitsInheritingStop(project, isChanged))
+    lines.set(unit, [{ section: fleetSection, name: 'OnPartition', value: 'stop' }]);
   const all = dependenciesWithin(project);
   if (all.length === 0) return lines;
 

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { requestDrain } from '@muster/control/machines/write-maintenance';
+import { currentFactsOf } from '@muster/core/data/directories';
 import { withIdleTemplateWarnings } from '@muster/deploy/projects/idle-templates';
 import { requestedUnits } from '@muster/deploy/projects/project-change';
 import { readUnitDirectories } from '@muster/project-files/directory/read-directory';
@@ -416,5 +417,41 @@ describe('a project that an earlier version has applied', () => {
     await applyAsBefore();
     await cluster.apply({ undo: 1, prune: true, most: 20 });
     expect(await cluster.plan(await read())).toMatchObject({ wasUndone: true });
+  });
+});
+
+describe('OnPartition=stop', () => {
+  const stop = '[X-Fleet]\nOnPartition=stop\n';
+  const socket = `[Socket]\nListenStream=/run/db\n${stop}`;
+  const container = '[Container]\nImage=r.test/db:1\nPod=db.pod\n';
+
+  async function policyOf(name: string): Promise<string> {
+    const snapshot = await cluster.snapshot();
+    return currentFactsOf(snapshot, name).requirements.onPartition;
+  }
+
+  test('of a socket holds for its service too, unless that has its own', async () => {
+    const files = { 'db.socket': socket, 'db.service': daemon };
+    expect(await warnings(files)).toEqual([]);
+    await apply(files);
+    expect(await policyOf('db.service')).toBe('stop');
+    await apply({ 'db.service': `${daemon}[X-Fleet]\nOnPartition=keep\n` });
+    expect(await policyOf('db.service')).toBe('keep');
+  });
+
+  test('of a pod holds for its containers too', async () => {
+    const files = { 'db.pod': `[Pod]\nPodName=db\n${stop}`, 'db.container': container };
+    expect((await warnings(files)).join()).not.toContain('OnPartition');
+    await cluster.apply(await read());
+    expect(await policyOf('db.service')).toBe('stop');
+  });
+
+  test('of a timer ends no job, and the plan says so', async () => {
+    const files = { 'dump.timer': timer + stop, 'dump.service': job };
+    expect(await warnings(files)).toEqual([
+      'dump.timer: OnPartition=stop does not apply to dump.service: give that OnPartition=stop or keep',
+    ]);
+    await apply(files);
+    expect(await policyOf('dump.service')).toBe('keep');
   });
 });
