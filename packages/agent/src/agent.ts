@@ -12,6 +12,7 @@ import type { AutoPortOptions } from './act/auto-ports.ts';
 import { CheckpointCache } from './act/checkpoints.ts';
 import { ClientDrainController } from './act/drain-controller.ts';
 import type { ClientDrainOptions } from './act/drain-controller.ts';
+import { FileChangeAdapter } from './act/file-changes.ts';
 import { UnitFileComparer } from './act/file-comparison.ts';
 import { JobTracker } from './act/job-tracker.ts';
 import { timerSettingsOf } from './act/missed-runs.ts';
@@ -136,6 +137,7 @@ export class Agent {
   readonly #healing: AgentRestartPolicy;
   readonly #comparison: UnitFileComparer;
   readonly #planner: TaskPlanner;
+  readonly #fileChanges = new FileChangeAdapter();
   readonly #inputs = new UnitInputCollector((hash) => this.#options.keptFiles?.excerptOf(hash));
   readonly #readAhead = new UnitFilePrefetcher();
   readonly #firstStarts: NewUnitFastPath;
@@ -410,14 +412,15 @@ export class Agent {
     return { snapshot: latest, inputs: present, facts: all, tasks };
   }
 
-  /** Carries out the tasks that need not wait for a download, a credential, a port or clients. */
-  async #act(pass: Pass, { tasks, inputs }: Plan): Promise<void> {
+  /** Carries out the tasks that need not wait for a download, a credential, a run, a port or clients. */
+  async #act(pass: Pass, { tasks, inputs, snapshot }: Plan): Promise<void> {
     const { checkpoints, texts } = pass;
     const prepared = await this.#preparations.sort(tasks, inputs, texts);
     const serving = new Set(this.#states.unitsWhere(isServing));
     const context = { inputs, serving, checkpoints, texts, health: this.#health };
     const clear = await this.#ports.holdBackClashes(prepared, context);
-    const sorted = await this.#ports.sort(await this.leaving.sort(clear, context), context);
+    const adapted = snapshot.isUpgraded ? await this.#fileChanges.sort(clear, context) : clear;
+    const sorted = await this.#ports.sort(await this.leaving.sort(adapted, context), context);
     if (this.#applier.postpone(sorted)) this.#loop.kick();
     const ready = sorted.ready.filter((task) => !this.#health.mustWaitForCommand(task));
     await this.#runTasks(ready, pass);

@@ -8,13 +8,14 @@ import { hasLease } from '@muster/core/model/lease-term';
 import type { LeaseTerm } from '@muster/core/model/lease-term';
 import type { OperatorMetadata } from '@muster/core/model/machine';
 import type { Maintenance } from '@muster/core/model/maintenance';
+import { isUpgraded } from '@muster/core/model/releases';
 import type { Revision } from '@muster/core/model/unit';
 import { isRestorePending as isOnHold } from '@muster/core/recovery/restore';
 import type { Restore } from '@muster/core/recovery/restore';
 import type { Unsubscribe } from '@muster/core/runtime/clock';
 import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import { Listeners } from '@muster/core/runtime/listeners';
-import { parseAssignment, parseSettings } from './records/codec.ts';
+import { parseAssignment, parseClusterIdRecord, parseSettings } from './records/codec.ts';
 import { parseMaintenance } from './records/maintenance-codec.ts';
 import { parseRestore } from './records/restore-codec.ts';
 import { Informer } from './view/informer.ts';
@@ -51,6 +52,7 @@ export class EtcdAgentRegistry implements AgentRegistry {
   #settings: OperatorMetadata | null = null;
   #maintenance: Maintenance | null = null;
   #restore: Restore | null = null;
+  #format = 0;
   /** Maps each unit to the mod revision of its `Release` record. */
   readonly #releases = new Map<string, Revision>();
   #snapshot: AgentSnapshot | null = null;
@@ -106,6 +108,7 @@ export class EtcdAgentRegistry implements AgentRegistry {
         assignments: [...this.#assignments.values()].sort((a, b) => (a.unit < b.unit ? -1 : 1)),
         settings: this.#settings,
         unreadable: [...this.#unreadable].sort(),
+        ...(isUpgraded({ format: this.#format }) && { isUpgraded: true }),
         ...this.#recovery(),
       };
     }
@@ -244,6 +247,9 @@ export class EtcdAgentRegistry implements AgentRegistry {
       if (restore === undefined) return;
       if (isOnHold(this.#restore)) this.#awaitAssignments();
       this.#restore = restore;
+    } else if (path.type === 'cluster') {
+      const cluster = stored && recordOrWarn(parseClusterIdRecord(stored), key, log);
+      this.#format = cluster?.format ?? this.#format;
     } else if (path.type === 'release') this.#putRelease(path.unit, stored);
   }
 

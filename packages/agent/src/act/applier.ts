@@ -187,9 +187,9 @@ export class Applier {
         this.#fail(task, error);
       }
     };
-    const each = (step: (task: UnitTask) => Promise<void>): Promise<void[]> =>
+    const each = (step: (task: UnitTask) => Promise<void>, some = tasks): Promise<void[]> =>
       Promise.all(
-        tasks.map(async (task) => {
+        some.map(async (task) => {
           if (!failed.has(task.unit)) await attempt(task, () => step(task));
         }),
       );
@@ -209,10 +209,19 @@ export class Applier {
       (t) => t.job === 'stop' || (t.job === 'restart' && !failed.has(t.unit)),
     );
     if (ending.length > 0) await state.beforeStops?.(ending.map(({ unit }) => unit));
-    const runs = await this.#runsBefore(ending.filter(({ job }) => job === 'restart'));
+    const runs = await this.#runsBefore(
+      ending.filter((t) => t.job === 'restart' || t.restartsLater),
+    );
     // Read the fenced units only now: the lease may have been lost and regained in the meantime.
     const fenced = await this.#options.systemd.fenced();
-    await each((task) => this.#job(task, state, fenced, runs.get(task.unit)));
+    const request = (task: UnitTask) => this.#job(task, state, fenced, runs.get(task.unit));
+    // Sockets go first, because systemd refuses to start one whose service has started.
+    const isSocket = ({ unit }: UnitTask): boolean => unit.endsWith('.socket');
+    await each(request, tasks.filter(isSocket));
+    await each(
+      request,
+      tasks.filter((task) => !isSocket(task)),
+    );
     const stops = tasks.filter(({ job, unit }) => job === 'stop' && isIncomplete.has(unit));
     // These stops do not save the task's checkpoint, because its other steps have failed.
     const stop = (task: UnitTask) => this.#job({ ...task, checkpoint: null }, state, fenced);

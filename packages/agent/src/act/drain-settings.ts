@@ -3,9 +3,8 @@ import type { Route } from '@muster/core/model/route';
 import { reachablePorts } from '@muster/core/options/network-name';
 import type { Log } from '@muster/core/runtime/log';
 import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
-import { expandSpecifiers } from '@muster/core/unit-file/unit-name';
+import { stopDependenciesOf } from '../decide/drain.ts';
 import type { ClientDrainSettings, StopDependency } from '../decide/drain.ts';
-import { readRestartOptions } from '../decide/unit-options.ts';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 
 /** The `DrainSec=` that is assumed for a unit whose assigned or running file cannot be read. */
@@ -120,18 +119,13 @@ function hashesOf({ checkpoint, assignment }: UnitInput): string[] {
 }
 
 function readFile(unit: string, text: string): Reading {
-  const { requirements, stopping } = unitFactsOf(unit, text);
-  const { boundTo } = readRestartOptions(text);
-  const causes = [...stopping.stoppedBy, ...boundTo.map((name) => expandSpecifiers(name, unit))];
+  const { requirements } = unitFactsOf(unit, text);
   return {
     hasName: reachablePorts(unit, requirements.resources).length > 0,
     drainMs: requirements.replacement.drainMs,
     isDefault: !/^DrainSec=./m.test(text),
     isProxy: requirements.proxy !== undefined,
     routes: requirements.routes ?? [],
-    bonds: [
-      ...causes.map((cause): StopDependency => [cause, unit]),
-      ...stopping.stops.map((follower): StopDependency => [unit, follower]),
-    ],
+    bonds: stopDependenciesOf(unit, text),
   };
 }

@@ -151,7 +151,8 @@ export class UnitFilePrefetcher {
 /**
  * Asks systemd again about units that should be started but seem to be up. The list of all units
  * may be too stale to show that one is stopping, and its start would then be lost. Also reads the
- * current invocation id of units with a pending restart, or with a restart for being unhealthy.
+ * current invocation id of units with a pending restart or a restart for being unhealthy, and of
+ * loaded units that run and get a new file.
  */
 export async function refreshUnitsBeforeStart(
   all: readonly UnitInput[],
@@ -170,15 +171,20 @@ async function withRuns(
   inputs: readonly UnitInput[],
   systemd: Pick<Systemd, 'runs'>,
 ): Promise<readonly UnitInput[]> {
-  const named = inputs
-    .filter((input) => isHealthRestartDue(input) || input.checkpoint?.pending === 'restart')
-    .flatMap(({ loaded }) => loaded ?? []);
+  const named = inputs.filter(needsInvocationId).flatMap(({ loaded }) => loaded ?? []);
   if (named.length === 0) return inputs;
   const runs = await systemd.runs(named);
   return inputs.map((input) => {
     const run = runs.get(input.unit);
     return run === undefined ? input : { ...input, invocationId: run.invocationId };
   });
+}
+
+function needsInvocationId(input: UnitInput): boolean {
+  const { assignment, checkpoint, fileHash, loaded } = input;
+  if (isHealthRestartDue(input) || checkpoint?.pending === 'restart') return true;
+  const hasNewFile = assignment?.desiredState === 'loaded' && assignment.hash !== fileHash;
+  return hasNewFile && isRunningOrChanging(loaded);
 }
 
 function isDoubtful({ assignment, checkpoint, loaded }: UnitInput): boolean {

@@ -5,6 +5,7 @@ import {
   StoreUnavailableError,
 } from '@muster/core/runtime/errors';
 import { isRunningOrChanging } from './predicates.ts';
+import { isBetweenStopAndStart } from './run-request.ts';
 import { readDependencies } from './unit-options.ts';
 import type { UnitInput, UnitTask } from './unit-task.ts';
 
@@ -46,6 +47,8 @@ export function holdBackBlockedTasks(
     if (blocker === undefined || input === undefined) ready.push(task);
     else if (task.job === 'stop' || runsDestroyed(input)) ready.push(onlyStop(task, input));
     else if (task.wasFenced === true && canResume(input)) ready.push(onlyResume(task));
+    else if (blocker.error !== null && isBetweenStopAndStart(input))
+      ready.push(resumeOldFile(task, input));
     else if (blocker.error === null || !blocker.isNew) waiting.push(task);
     else failed.push({ task, error: withOutcome(blocker.error, input) });
   }
@@ -92,7 +95,7 @@ function runsDestroyed({ assignment, checkpoint, loaded }: UnitInput): boolean {
 }
 
 /** Reduces a blocked task to its stop. The checkpoint keeps the old hash and the old revision. */
-function onlyStop(task: UnitTask, { checkpoint: before }: UnitInput): UnitTask {
+export function onlyStop(task: UnitTask, { checkpoint: before }: UnitInput): UnitTask {
   // The old file must not use up a `Once=yes` permit that is meant for the new file.
   const mark = task.mark?.stage === 'permitted' ? undefined : task.mark;
   const stop: UnitTask = { ...task, job: 'stop', write: null, reload: false, mark };
@@ -113,6 +116,13 @@ function canResume({ assignment, checkpoint, loaded, fileHash }: UnitInput): boo
 /** Reduces a blocked task to a start of the old file. The new file follows when it is ready. */
 function onlyResume(task: UnitTask): UnitTask {
   return { ...task, job: 'start', write: null, reload: false, checkpoint: null, isHealing: true };
+}
+
+/** Ends a split restart with the old file, so that the unit is not down until the new one is ready. */
+export function resumeOldFile(task: UnitTask, { checkpoint }: UnitInput): UnitTask {
+  if (checkpoint === null) return onlyResume(task);
+  const { begins: _, ...rest } = checkpoint;
+  return { ...onlyResume(task), checkpoint: { ...rest, pending: null, jobResult: null } };
 }
 
 function withOutcome(error: Error, { loaded, fileHash }: UnitInput): Error {

@@ -24,14 +24,15 @@
  * matches the assignment. If musterd dies in between, the next one finds the pending job, and tells
  * from systemd whether it took effect: a start did if the unit runs, and a restart did if the unit
  * has a new invocation id. In doubt, the job is requested again. A reboot discards the checkpoints,
- * so all launched units then start as if they were new.
+ * so all launched units then start as if they were new. `file-changes.ts` splits some restarts
+ * into a stop and a start, and holds back the new file of a job that runs.
  *
  * These rules must always hold:
  *
  * - No start or restart is requested before its checkpoint is saved, or a crash could repeat one
  *   that has worked. A stop goes ahead without that, because it may be what frees a full /run.
  * - Without a valid lease, the assignment may have been withdrawn long ago. The agent then only
- *   finishes stops that have begun, and starts units with `Restart=always` that have gone down. It
+ *   finishes stops and restarts that have begun, and starts units with `Restart=always` that have gone down. It
  *   never starts one with `OnPartition=stop`, or a timer that can fail over.
  * - Nothing is started while the machine shuts down.
  * - During the hold after a restore, no unit gets a task. Nor does a kept one later (`kept.ts`).
@@ -48,11 +49,19 @@ import {
   isUnitStopping,
   isRunningOrChanging,
 } from './predicates.ts';
+import { resumeOldFile } from './hold-back.ts';
 import { fencingEpochOf, planAdoptionAfterRestore } from './kept.ts';
 import { requestForLoaded } from './loaded-units.ts';
 import { credentialCheckpointFields, needsNewCredentials } from './new-credentials.ts';
 import { isAwaitingRunPermit, nextRunMark, systemdJobForOnceUnit } from './once.ts';
-import { isOutdated, newCredentials, noJob, pendingRestart, request } from './run-request.ts';
+import {
+  isBetweenStopAndStart,
+  isOutdated,
+  newCredentials,
+  noJob,
+  pendingRestart,
+  request,
+} from './run-request.ts';
 import type { RunRequest } from './run-request.ts';
 import { noOpTask } from './unit-task.ts';
 import type { JobType, MachineFacts, UnitInput, UnitTask } from './unit-task.ts';
@@ -66,6 +75,8 @@ export function planUnitTask(input: UnitInput, facts: MachineFacts): UnitTask | 
   const task = withMark(nextStep(input, facts), input, facts);
   if (task?.job === 'stop' && input.checkpoint?.leavesUntil !== undefined)
     return { ...task, hasBegun: true };
+  if (!facts.isLeaseValid && task?.job === 'restart' && isBetweenStopAndStart(input))
+    return resumeOldFile(task, input);
   return facts.isLeaseValid || task?.isHealing === true ? task : null;
 }
 
@@ -92,7 +103,7 @@ function nextStep(input: UnitInput, facts: MachineFacts): UnitTask | null {
   const requested =
     assignment.desiredState === 'launched'
       ? requestForLaunched(input, assignment, facts)
-      : requestForLoaded(input, assignment);
+      : requestAfterSplitRestart(input, assignment);
   if (requested === null) return null;
   const { job, reason, isHealing, keepsEpoch } = requested;
   const { unit, loaded } = input;
@@ -120,6 +131,23 @@ function nextStep(input: UnitInput, facts: MachineFacts): UnitTask | null {
     revision: assignment.modRevision,
     ...(starts && needsWrite && facts.fenced.has(unit) ? { wasFenced: true } : {}),
   };
+}
+
+/** Completes the split restart of a loaded unit, which `requestForLoaded` would leave down. */
+function requestAfterSplitRestart(input: UnitInput, assignment: Assignment): RunRequest | null {
+  const { checkpoint } = input;
+  const isSplit =
+    checkpoint?.pending === 'restart' &&
+    checkpoint.desiredState === 'loaded' &&
+    checkpoint.incarnation === assignment.incarnation &&
+    checkpoint.restarts === assignment.restarts;
+  if (!isSplit || checkpoint.begins?.stops === undefined)
+    return requestForLoaded(input, assignment);
+  const progress = pendingRestart(input);
+  if (progress === 'queued') return null;
+  return progress === 'due' || isOutdated(input, checkpoint.begins.hash)
+    ? request('restart', 'a restart was pending')
+    : noJob;
 }
 
 function timerStartFields(
@@ -276,8 +304,9 @@ function checkpointAfter(
   const { checkpoint, loaded } = input;
   const runsOn =
     assignment.desiredState === 'loaded' && job === null && isRunningOrChanging(loaded);
-  const running = runsOn ? (checkpoint?.runsWith ?? checkpoint?.hash) : undefined;
   const isRestarted = job === null && pendingRestart(input) === 'done';
+  const startedWith = isRestarted ? checkpoint?.begins?.hash : checkpoint?.runsWith;
+  const running = runsOn ? (startedWith ?? checkpoint?.hash) : undefined;
   const wasStartedBefore = checkpoint?.pending === 'start' || checkpoint?.wasStarted === true;
   const provided = isRestarted ? checkpoint?.begins : checkpoint;
   return {
@@ -329,19 +358,21 @@ export function checkpointBeforeJob(
   task: UnitTask,
   after?: string,
 ): UnitCheckpoint | null {
-  if (task.job === null || task.checkpoint === null) return previous;
-  const { hash, restarts, credentialRevision, providedRevision } = task.checkpoint;
+  // A run that begins between the halves of a split restart still has the previous file.
+  const next = task.restartsLater ? previous : task.checkpoint;
+  if (task.job === null || next === null) return previous;
+  const { hash, restarts, credentialRevision, providedRevision } = next;
   const credentials = credentialCheckpointFields(credentialRevision, providedRevision);
-  const begins = { hash, restarts, ...credentials };
+  const stops = (previous?.begins?.stops ?? 0) + (task.restartsLater ? 1 : 0);
+  const begins = { hash, restarts, ...credentials, ...(stops > 0 && { stops }) };
   const pending = {
-    pending: task.job,
+    pending: task.restartsLater ? ('restart' as const) : task.job,
     begins: after === undefined ? begins : { ...begins, after },
   };
-  if (previous !== null && previous.incarnation === task.checkpoint.incarnation)
-    return { ...previous, ...pending };
+  if (previous?.incarnation === next.incarnation) return { ...previous, ...pending };
   // With an empty hash, the next musterd reloads systemd after a crash.
   const untouched = { answers: 0, hash: '', desiredState: 'loaded', wasStarted: false } as const;
-  return { ...task.checkpoint, ...untouched, ...pending };
+  return { ...next, ...untouched, ...pending };
 }
 
 /** A released unit may run on, but is never started. Only the checkpoint is updated. */

@@ -45,3 +45,9 @@ export function pendingRestart(input: UnitInput): 'due' | 'queued' | 'done' {
   const runs = isRunningOrChanging(loaded) && !isEnding && !isAutoRestartSubState(loaded.subState);
   return runs && invocationId != null && invocationId !== before ? 'done' : 'due';
 }
+
+/** Returns whether the stop of a split restart has ended, and nothing has started the unit since. */
+export function isBetweenStopAndStart({ checkpoint, loaded }: UnitInput): boolean {
+  if (checkpoint?.pending !== 'restart' || checkpoint.begins?.stops === undefined) return false;
+  return !isRunningOrChanging(loaded) && loaded?.job == null;
+}

@@ -11,6 +11,7 @@ import { CredentialNotSetError, messageOf } from '@muster/core/runtime/errors';
 import { isRunningOrChanging } from './predicates.ts';
 import { lastRequestedState } from './kept.ts';
 import { withOnceRunResult } from './once.ts';
+import { isBetweenStopAndStart } from './run-request.ts';
 import type { UnitInput } from './unit-task.ts';
 
 /** Why an assignment could not be carried out. */
@@ -166,6 +167,7 @@ function deriveResult(input: UnitInput, evidence: StateDerivationInputs): string
   const { unit, checkpoint, loaded } = input;
   const { run, previous } = evidence;
   if (evidence.awaitsJob || loaded?.activeState === 'activating') return null;
+  if (isBetweenStopAndStart(input)) return null;
   if (checkpoint?.wasStarted !== true) {
     // muster did not start the unit, but its timer, its socket or another unit may have.
     const ranAnyway = run !== null && run.invocationId !== null;

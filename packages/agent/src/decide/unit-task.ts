@@ -22,7 +22,7 @@ export interface UnitInput {
   readonly loaded: LoadedUnit | null;
   /** The mark of a `Once=yes` job, read after `loaded`. Null if the job has none. */
   readonly mark?: JobRunMark | null;
-  /** The id of the current run. It is read only if a restart is pending or `isHealthRestartDue`. */
+  /** The id of the current run. `refreshUnitsBeforeStart` says when it is read. */
   readonly invocationId?: string | null;
   /** The hashes of older unit files that differ from the assigned one without needing a restart. */
   readonly equivalentHashes?: readonly string[];
@@ -71,6 +71,8 @@ export interface UnitTask {
   readonly job: JobType | null;
   /** Stops the unit without its dependents, so that the job of a paused timer keeps running. */
   readonly stopsAlone?: true;
+  /** The stop is the first half of a restart, which stays pending. See `file-changes.ts`. */
+  readonly restartsLater?: true;
   /** When the timer last triggered on any machine. It is set only if the task starts a timer. */
   readonly stamp?: number;
   /** As in the assignment. It is set only if the task starts a timer anew. */

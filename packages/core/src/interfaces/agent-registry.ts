@@ -14,6 +14,8 @@ export interface AgentSnapshot {
   readonly settings: OperatorMetadata | null;
   /** Units whose assignment cannot be parsed. The agent must leave them exactly as they are. */
   readonly unreadable: readonly string[];
+  /** The cluster has finished its upgrade, as `isUpgraded` defines it. */
+  readonly isUpgraded?: true;
   /** The revision at which this machine accepted a restored etcd. Absent means 0. */
   readonly acceptedAt?: Revision;
   /** Units from before `acceptedAt` are kept if the assignments would stop or restart them. */

@@ -117,6 +117,8 @@ export interface UnitCheckpoint {
    * since.
    */
   readonly runsWith?: string;
+  /** The invocation id of the first run for whose end the new file of a loaded job has waited. */
+  readonly awaitedRun?: string;
   readonly desiredState: Exclude<DesiredState, 'inactive'>;
   readonly restarts: number;
   /** Absent means 0. */
@@ -142,6 +144,8 @@ export interface UnitCheckpoint {
   > & {
     /** For a restart, the invocation id of the old run, or '' if none ran. Absent if unknown. */
     readonly after?: string;
+    /** For a restart that is split into a stop and a start: how often the stop was requested. */
+    readonly stops?: number;
   };
   /** The `restartOf` of the last assignment that the agent carried out. */
   readonly restartOf?: string;
