@@ -128,6 +128,8 @@ function isUnknown({ checkpoint, fileHash, loaded }: UnitInput): boolean {
 }
 
 function needsCompletePass(unit: string, text: string, providers: readonly Provider[]): boolean {
+  // The service of a socket may be running already, and then has to make way.
+  if (unit.endsWith('.socket')) return true;
   if (providers.some((provider) => provider.mayBeNeeded(text, unit))) return true;
   // `AgentRestartPolicy` has to see such a unit in one list with those that it is bound to.
   const { restartsAlways, boundTo } = readRestartOptions(text);
