@@ -26,6 +26,8 @@ interface UnitProgress {
   readonly reason: string | null;
 }
 
+const oldRun = 'it first finishes its run with the old file';
+
 /** Returns a unit's progress. A stored failure of a launched unit counts even if it is up again. */
 export function unitProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgress {
   if (isBeingRestored(snapshot, unit.name))
@@ -70,7 +72,8 @@ export function reportedUnitProgress(snapshot: ClusterSnapshot, unit: Unit): Uni
     const found = each.find((copy) => copy.state === state);
     if (found !== undefined) return found;
   }
-  return progress('done', copies.map(({ machine }) => machine).sort());
+  const reason = each.find((copy) => copy.reason !== null)?.reason;
+  return progress('done', copies.map(({ machine }) => machine).sort(), reason);
 }
 
 /** Returns how far a renamed unit's files, images and credentials are fetched. Null if done. */
@@ -95,11 +98,17 @@ export function assignmentProgress(snapshot: ClusterSnapshot, copy: Assignment):
   const here = [copy.machine];
   const state = snapshot.states.get(copy.unit)?.get(copy.machine);
   const isAtWork = describeDownload(state) !== null || state?.subState === drainingSubState;
+  if (!isAtWork && !isAnswer(snapshot, state, copy) && isRunOfOldJob(snapshot, state, copy))
+    return progress(
+      'changing',
+      here,
+      `${oldRun}: \`musterctl restart ${copy.unit}\` ends that run`,
+    );
   if (isAtWork || !isAnswer(snapshot, state, copy))
     return progress('changing', here, workPhrase(state, copy));
   const facts = unitFactsIn(snapshot, copy.unit, copy.hash);
   const outcome = outcomeOf(state, copy, facts);
-  if (outcome === 'done') return progress('done', here);
+  if (outcome === 'done') return progress('done', here, state.hash === copy.hash ? null : oldRun);
   if (outcome === 'failed') {
     const startMs = facts.requirements.check?.startMs;
     return progress('failed', here, describeFailedOutcome(state, startMs));
@@ -110,6 +119,15 @@ export function assignmentProgress(snapshot: ClusterSnapshot, copy: Assignment):
   if (status === 'pending')
     return progress('changing', here, `it has not passed its check yet${why}`);
   return progress('changing', here, `it is ${state.activeState} (${state.subState})`);
+}
+
+function isRunOfOldJob(
+  snapshot: ClusterSnapshot,
+  state: UnitState | undefined,
+  { unit, hash, desiredState }: Assignment,
+): boolean {
+  if (desiredState !== 'launched' || state?.activeState !== 'activating') return false;
+  return state.hash !== hash && unitFactsIn(snapshot, unit, state.hash).isOneshot;
 }
 
 function isAnswer(

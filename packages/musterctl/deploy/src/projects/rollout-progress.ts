@@ -177,12 +177,14 @@ export class RolloutProgressPrinter {
     this.#reminder.refresh();
     const place = machineNameOrCount(machines, this.#machineOf);
     const where = place === null ? '' : ` on ${place}`;
+    const why = reason === null ? '' : `: ${withMachineLabels(reason, this.#machineOf)}`;
     if (state === 'done') {
       const verb = this.#doneWord(unit) ?? to;
-      this.#terminal.print(to === null ? `Destroyed ${unit}` : `Unit ${unit} ${verb}${where}`);
+      this.#terminal.print(
+        to === null ? `Destroyed ${unit}` : `Unit ${unit} ${verb}${where}${why}`,
+      );
       return;
     }
-    const why = reason === null ? '' : `: ${withMachineLabels(reason, this.#machineOf)}`;
     this.#terminal.printError(escapeControls(`Unit ${unit} ${state}${where}${why}`));
     for (const line of indentLogLines(this.#runs.linesOf(failure))) this.#terminal.printError(line);
   }
