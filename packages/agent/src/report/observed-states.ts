@@ -140,9 +140,7 @@ export class UnitStateTracker {
         problem: problems.get(unit) ?? null,
         download,
         unwritten: unwritten.get(unit) ?? null,
-        // A job that an earlier musterd has requested may still be queued.
-        awaitsJob:
-          events.awaited.has(unit) || (checkpoint?.jobResult === null && input.loaded?.job != null),
+        awaitsJob: events.awaited.has(unit) || mayHaveEarlierJob(input),
         flapping: flappingRestartCount(this.#flaps.get(unit), now),
         previous: before?.report ?? null,
       });
@@ -237,4 +235,12 @@ export class UnitStateTracker {
       this.#flaps.set(unit, recordRestarts(historyOf(unit), 1, now));
     }
   }
+}
+
+/** Whether a job that an earlier musterd has requested may still be queued. */
+function mayHaveEarlierJob({ checkpoint, loaded }: UnitInput): boolean {
+  if (checkpoint?.jobResult !== null || loaded?.job == null) return false;
+  // The run of a loaded oneshot is a start job too, but one that its timer has queued.
+  const isLoadedOnly = checkpoint.desiredState === 'loaded' && !checkpoint.wasStarted;
+  return !(isLoadedOnly && loaded.job === 'start' && loaded.activeState === 'activating');
 }

@@ -126,6 +126,11 @@ export class FakeSystemd implements Systemd {
     this.#change();
   }
 
+  /** Like `startByHost`, but the unit is listed with a start job for as long as it starts. */
+  queueStartByHost(name: string): void {
+    this.#units.run('start', this.#find(name), false);
+  }
+
   /** Stops a unit as a user does, or a unit that it is bound to. No job is reported. */
   stopByHost(name: string): void {
     this.#units.run('stop', this.#units.active(name), false);

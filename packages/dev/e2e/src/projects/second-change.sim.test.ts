@@ -91,7 +91,7 @@ describe('a job that runs', () => {
 
   async function changeDuringRun(): Promise<void> {
     await apply(timer, loaded('job.service', file(1)));
-    void machine.systemd.startByHost('job.service');
+    machine.systemd.queueStartByHost('job.service');
     await cluster.clock.advance(2_000);
     await apply(timer, loaded('job.service', file(2)));
   }
@@ -117,7 +117,7 @@ describe('a job that runs', () => {
   test('pauses its timer for one run if its runs leave no gap', async () => {
     await changeDuringRun();
     await machine.kill(60_000);
-    void machine.systemd.startByHost('job.service');
+    machine.systemd.queueStartByHost('job.service');
     machine.start();
     await cluster.clock.advance(20_000);
     expect(jobsOf('job.timer')).toEqual(['start', 'stop']);
