@@ -215,13 +215,7 @@ export class Applier {
     // Read the fenced units only now: the lease may have been lost and regained in the meantime.
     const fenced = await this.#options.systemd.fenced();
     const request = (task: UnitTask) => this.#job(task, state, fenced, runs.get(task.unit));
-    // Sockets go first, because systemd refuses to start one whose service has started.
-    const isSocket = ({ unit }: UnitTask): boolean => unit.endsWith('.socket');
-    await each(request, tasks.filter(isSocket));
-    await each(
-      request,
-      tasks.filter((task) => !isSocket(task)),
-    );
+    for (const some of inRequestOrder(tasks)) await each(request, some);
     const stops = tasks.filter(({ job, unit }) => job === 'stop' && isIncomplete.has(unit));
     // These stops do not save the task's checkpoint, because its other steps have failed.
     const stop = (task: UnitTask) => this.#job({ ...task, checkpoint: null }, state, fenced);
@@ -352,12 +346,13 @@ export class Applier {
     await checkpoints.keep(next);
   }
 
-  async #requestJob({ job, unit, epoch, resetsFailed, stopsAlone }: UnitTask): Promise<void> {
+  async #requestJob(task: UnitTask): Promise<void> {
+    const { job, unit, epoch, resetsFailed, stopsAlone, onlyResumes } = task;
     const { systemd } = this.#options;
     if (resetsFailed) await systemd.resetFailed(unit);
     if (job === 'stop') return systemd.stop(unit, stopsAlone);
     if (epoch !== null) await systemd.setEpoch(unit, epoch);
-    await (job === 'restart' ? systemd.restart(unit) : systemd.start(unit));
+    await (job === 'restart' && !onlyResumes ? systemd.restart(unit) : systemd.start(unit));
   }
 
   #succeed(task: UnitTask): void {
@@ -409,6 +404,18 @@ function longestDelayMs(error: unknown): number {
   if (error instanceof RefusedHere) return 500;
   // Registries limit the pulls of each address, and count those that fail.
   return error instanceof ImagePullError ? 10 * 60_000 : 30_000;
+}
+
+/**
+ * Sockets go first, because systemd refuses to start one whose service has started. Units that only
+ * resume go last, or they would start a dependency just before its restart.
+ */
+function inRequestOrder(tasks: readonly UnitTask[]): UnitTask[][] {
+  const { sockets, others, resuming } = Object.groupBy(tasks, ({ unit, onlyResumes }) => {
+    if (unit.endsWith('.socket')) return 'sockets';
+    return onlyResumes ? 'resuming' : 'others';
+  });
+  return [sockets, others, resuming].filter((some) => some !== undefined);
 }
 
 /**

@@ -22,7 +22,7 @@ import { readUnitListOption } from '@muster/core/options/option-values';
 import { isJobUnit } from '@muster/core/unit-facts/is-job';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import type { UnitFacts } from '@muster/core/unit-facts/unit-facts';
-import { changedOptions, needsRestart } from '@muster/core/unit-file/compare';
+import { isChangedInPlace, needsRestart } from '@muster/core/unit-file/compare';
 import { tryParseUnitFile } from '@muster/core/unit-file/parser';
 import type { UnitFile } from '@muster/core/unit-file/parser';
 import { stopDependenciesOf, withFollowers } from './drain.ts';
@@ -68,7 +68,10 @@ export function dependsOnOtherUnits(input: UnitInput, machine: MachineUnits): bo
 }
 
 /** Replaces or holds back the ready tasks whose usual steps would do harm. Pure. */
-export function adaptFileChanges(sorted: TasksByReadiness, machine: MachineUnits): TasksByReadiness {
+export function adaptFileChanges(
+  sorted: TasksByReadiness,
+  machine: MachineUnits,
+): TasksByReadiness {
   const decisions = sorted.ready.map((task): Decision => {
     const input = machine.inputs.get(task.unit);
     return input && mayNeedOtherSteps(task, input) ? decide(task, input, machine) : { task };
@@ -94,11 +97,8 @@ export function adaptFileChanges(sorted: TasksByReadiness, machine: MachineUnits
 function decide(task: UnitTask, input: UnitInput, machine: MachineUnits): Decision {
   const change = task.write === null ? null : changeOf(input, machine);
   const isOrdered = isRestartOrdered(input);
-  if (change !== null && /\.(?:slice|target)$/.test(task.unit)) {
-    const asksAnew = changedOptions(...change).some(({ name }) => /^(?:Condition|Assert)/.test(name));
-    const onlyStarts = task.job === 'restart' && !isOrdered && !asksAnew;
-    return { task: onlyStarts ? { ...task, job: 'start' } : task };
-  }
+  if (change !== null && !isOrdered && isChangedInPlace(task.unit, ...change))
+    return { task: task.job === 'restart' ? { ...task, job: 'start' } : task };
   if (change !== null && !isOrdered && isUnfinishedRun(task, input, machine))
     return needsRestart(...change) ? awaitRun(task, input, machine) : { task };
   const byOldFile = change !== null && mustStopByOldFile(...change);

@@ -123,6 +123,7 @@ function nextStep(input: UnitInput, facts: MachineFacts): UnitTask | null {
     resetsFailed: starts ? !isHealing && loaded !== null : clearsFailure(input, assignment, job),
     job,
     ...(assignment.isPaused === true && isTriggerUnit(unit) ? { stopsAlone: true } : {}),
+    ...(!hasNewFile && isBetweenStopAndStart(input) && { onlyResumes: true }),
     ...(starts && timerStartFields(input, assignment, job)),
     epoch: isBound && (needsWrite || !keepsEpoch) ? fencingEpochOf(assignment, facts) : null,
     remove: false,

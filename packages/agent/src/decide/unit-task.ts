@@ -73,6 +73,8 @@ export interface UnitTask {
   readonly stopsAlone?: true;
   /** The stop is the first half of a restart, which stays pending. See `file-changes.ts`. */
   readonly restartsLater?: true;
+  /** The unit went down for the new file of another one, whose restart may have started it. */
+  readonly onlyResumes?: true;
   /** When the timer last triggered on any machine. It is set only if the task starts a timer. */
   readonly stamp?: number;
   /** As in the assignment. It is set only if the task starts a timer anew. */

@@ -27,6 +27,15 @@ export function needsRestart(before: UnitFile, after: UnitFile): boolean {
   return runtimeOptionsHash(before) !== runtimeOptionsHash(after);
 }
 
+/**
+ * Whether a reload and a start apply this change without a restart, which would reach the members
+ * of a slice or a target. systemd evaluates conditions only for a unit that is down.
+ */
+export function isChangedInPlace(unit: string, before: UnitFile, after: UnitFile): boolean {
+  if (!/\.(?:slice|target)$/.test(unit)) return false;
+  return !changedOptions(before, after).some(({ name }) => /^(?:Condition|Assert)/.test(name));
+}
+
 /** `Ports=auto` sets $PORT, so it needs a restart. Other `Ports=` values only affect placement. */
 const autoOption = { section: 'X-Fleet', name: 'Ports', value: 'auto' };
 

@@ -55,7 +55,12 @@ export function describeCheckpointStoreContract(name: string, make: () => Checkp
 
     test('the content that a loaded unit still runs with is saved', async () => {
       const store = make();
-      const runsOn = checkpoint('a.service', { desiredState: 'loaded', runsWith: 'h1' });
+      const runsOn = checkpoint('a.service', {
+        desiredState: 'loaded',
+        runsWith: 'h1',
+        awaitedRun: 'i1',
+        begins: { hash: 'h1', restarts: 0, stops: 2 },
+      });
       await store.save(runsOn);
       expect((await store.load()).get('a.service')).toEqual(runsOn);
     });

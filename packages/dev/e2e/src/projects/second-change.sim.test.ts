@@ -27,7 +27,8 @@ const jobsOf = (unit: string): string[] =>
   machine.systemd.asked.filter((job) => job.unit === unit).map(({ type }) => type);
 
 describe('a unit whose stop command changes', () => {
-  const db = (seconds: number) => launched('db.service', `${daemon}ExecStop=/bin/sleep ${seconds}\n`);
+  const db = (seconds: number) =>
+    launched('db.service', `${daemon}ExecStop=/bin/sleep ${seconds}\n`);
   const app = `[Unit]\nRequires=db.service\n${daemon}`;
 
   async function beginChange(...others: Unit[]): Promise<void> {
@@ -57,6 +58,13 @@ describe('a unit whose stop command changes', () => {
     expect(peek('db.service')?.startedWith).toContain('sleep 1\n');
     expect(peek('app.service')).toMatchObject({ activeState: 'active' });
     expect(jobsOf('db.service')).toEqual(['start', 'stop', 'restart']);
+  });
+
+  test('starts with its old file if etcd is away after the stop', async () => {
+    await beginChange();
+    cluster.store.outage(true);
+    await cluster.clock.advance(120_000);
+    expect(peek('db.service')).toMatchObject({ activeState: 'active' });
   });
 
   test('is up again after a rollback during its stop', async () => {
@@ -126,10 +134,9 @@ describe('a job that runs', () => {
     expect(peek('job.timer')).toMatchObject({ activeState: 'active' });
   });
 
-  test.each(['', '[X-Fleet]\nOnce=yes\n'])('finishes first if it is launched: %j', async (more) => {
-    await cluster.begin({ units: [launched('job.service', file(1) + more)] });
-    await cluster.clock.advance(5_000);
-    await cluster.begin({ units: [launched('job.service', file(2) + more)] });
+  test('finishes first if it is launched, also without a rolling update', async () => {
+    await cluster.write('job.service', file(1));
+    await cluster.write('job.service', file(2));
     await cluster.clock.advance(30_000);
     expect([jobsOf('job.service'), written()]).toEqual([['start'], expect.stringContaining('V=1')]);
     await cluster.clock.advance(60_000);
@@ -151,7 +158,7 @@ describe('a socket whose service runs', () => {
     expect(machine.systemd.asked.slice(earlier).slice(-3)).toMatchObject([
       { unit: 'api.service', type: 'stop' },
       { unit: 'api.socket' },
-      { unit: 'api.service', type: 'restart' },
+      { unit: 'api.service', type: 'start' },
     ]);
     expect(await machine.up()).toEqual(['api.service', 'api.socket']);
   });

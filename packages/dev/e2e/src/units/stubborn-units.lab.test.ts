@@ -69,6 +69,34 @@ describe.each(labSystems)('on %s', (system) => {
   });
   afterAll(() => cluster?.lab.down());
 
+  test('a unit is stopped by its old file, between the stop and start of a dependent', async () => {
+    const setUp = (name: string, text: string, unit = '') => ({
+      name,
+      file: `[Unit]\n${unit}\n[Service]\nType=oneshot\nRemainAfterExit=yes\nEnvironment=WHAT=${text}
+ExecStart=/bin/sh -c "echo +$WHAT >>/run/steps"\nExecStop=/bin/sh -c "echo -$WHAT >>/run/steps"\n`,
+    });
+    await cluster.launch([setUp('rule.service', '80')]);
+    await cluster.launch([
+      setUp('user.service', 'user', 'Requires=rule.service\nAfter=rule.service'),
+    ]);
+    await cluster.launch([{ ...setUp('rule.service', '443'), replace: true }]);
+    await becomes('user.service', 'active exited');
+    expect(await cluster.lab.sh(1, 'xargs </run/steps')).toBe('+80 +user -user -80 +443 +user');
+    await cluster.destroy(['user.service', 'rule.service']);
+  });
+
+  test('a socket is changed while its service runs', async () => {
+    const socket = (port: number) => ({
+      name: 'api.socket',
+      file: `[Socket]\nListenStream=127.0.0.1:${port}\n`,
+    });
+    await cluster.launch([socket(7101), sleeper('api.service')]);
+    await cluster.launch([{ ...socket(7102), replace: true }]);
+    await becomes('api.service', 'active running');
+    expect(await stateOf('api.socket')).toBe('active running');
+    await cluster.destroy(['api.socket', 'api.service']);
+  });
+
   test.each<[string, string]>([
     ['destroyed', 'destroy'],
     ['stopped', 'stop'],
