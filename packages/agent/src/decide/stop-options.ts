@@ -9,9 +9,21 @@ const signalToMainProcess = /^[-+!]*(?:\S*\/)?kill(?: +(?:-[\w-]+|[A-Z\d]+))* +\
 
 /** These options say how systemd ends a unit, or what it or podman removes afterwards. */
 const readAtStop = new Set([
-  ...['KillMode', 'KillSignal', 'RestartKillSignal', 'FinalKillSignal', 'SendSIGHUP'],
-  ...['RuntimeDirectory', 'RuntimeDirectoryPreserve', 'PIDFile', 'RemoveIPC', 'Symlinks'],
-  ...['ContainerName', 'PodName', 'GlobalArgs', 'ContainersConfModule', 'RemoveOnStop'],
+  'KillMode',
+  'KillSignal',
+  'RestartKillSignal',
+  'FinalKillSignal',
+  'SendSIGHUP',
+  'RuntimeDirectory',
+  'RuntimeDirectoryPreserve',
+  'PIDFile',
+  'RemoveIPC',
+  'Symlinks',
+  'ContainerName',
+  'PodName',
+  'GlobalArgs',
+  'ContainersConfModule',
+  'RemoveOnStop',
 ]);
 
 /** A stop command can depend on nearly all options, so this lists those on which it cannot. */
