@@ -1,7 +1,8 @@
+import type { UnitCheckpoint } from '@muster/core/interfaces/local-state';
 import type { Assignment } from '@muster/core/model/assignment';
 import { needsNewCredentials } from './new-credentials.ts';
-import { isRunningOrChanging } from './predicates.ts';
-import { newCredentials, noJob, pendingRestart, request } from './run-request.ts';
+import { isRunningOrChanging, isUnitStopping } from './predicates.ts';
+import { newCredentials, noJob, pendingRestart, request, isOutdated } from './run-request.ts';
 import type { RunRequest } from './run-request.ts';
 import type { UnitInput } from './unit-task.ts';
 
@@ -12,6 +13,11 @@ export function requestForLoaded(input: UnitInput, assignment: Assignment): RunR
   const wasLaunched = checkpoint.desiredState === 'launched' || checkpoint.pending !== null;
   const isSame = checkpoint.incarnation === assignment.incarnation;
   const isStopRequested = isSame && checkpoint.restarts < assignment.restarts;
+  const isUpdated = assignment.wasUp === true && checkpoint.desiredState === 'loaded';
+  if (isUpdated && isSame && !isStopRequested) {
+    const update = requestForUpdate(input, checkpoint);
+    if (update !== undefined) return update;
+  }
   if (!isRunningOrChanging(loaded) && loaded?.job == null) {
     // A person or a timer may have started it since systemd was last asked.
     return isStopRequested ? request('stop', 'stop requested') : noJob;
@@ -29,4 +35,24 @@ export function requestForLoaded(input: UnitInput, assignment: Assignment): RunR
   if (progress === 'due' || needsNewCredentials(assignment, checkpoint.begins ?? {}, loaded))
     return newCredentials;
   return progress === 'queued' ? null : noJob;
+}
+
+const newContent = request('restart', 'new content');
+
+/**
+ * Chooses the job for a daemon that has its turn in a rolling update, or returns undefined if its
+ * file asks for none. One that has failed is started too, which is how a rollback brings it back.
+ */
+function requestForUpdate(
+  input: UnitInput,
+  { hash, pending, begins }: UnitCheckpoint,
+): RunRequest | null | undefined {
+  const { loaded } = input;
+  if (pending === 'restart' && begins !== undefined && begins.hash !== hash) {
+    const progress = pendingRestart(input);
+    if (progress === 'due' || isOutdated(input, begins.hash)) return newContent;
+    return progress === 'queued' ? null : noJob;
+  }
+  if (pending === 'stop' || loaded === null || !isOutdated(input, hash)) return undefined;
+  return loaded.activeState === 'inactive' || isUnitStopping(loaded) ? undefined : newContent;
 }

@@ -4,8 +4,9 @@ import type {
   UnitExplanation,
   PlacementPreview,
 } from '@muster/core/interfaces/explainer';
-import type { Handover, RevisionContent } from '@muster/core/model/project';
+import type { Handover, HandoverStep, RevisionContent } from '@muster/core/model/project';
 import type { Unit } from '@muster/core/model/unit';
+import { findTeardownClashes } from '@muster/core/projects/teardown-order';
 import { isServing } from '@muster/core/status/condition';
 import { groupByReason, summarizeRefusals } from '@muster/core/text/group-reasons';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
@@ -60,6 +61,8 @@ export interface RolloutForecast {
   readonly first: ReadonlySet<string>;
   readonly needRoom: readonly string[];
   readonly handovers: readonly Handover[];
+  /** The units that end before others start, because their stop would undo the work of those. */
+  readonly teardowns: readonly HandoverStep[];
   /** The cluster when the rollout is complete. */
   readonly preview: PlacementPreview;
 }
@@ -72,7 +75,14 @@ export function forecastRollout(
   const room = unitsInTheWay(explainer, draft, inherited);
   const early = new Set([...inherited, ...room.first]);
   const late = draft.destroyed.filter((name) => !early.has(name));
-  return { ...room, early, preview: previewDraft(explainer, draft, [...early], late) };
+  const preview = previewDraft(explainer, draft, [...early], late);
+  const teardowns = findTeardownClashes(draft.snapshot, {
+    due: draft.due,
+    files: draft.wanted.files,
+    dropped: draft.destroyed.filter((name) => !draft.predecessors.has(name)),
+    planned: plannedMachineByUnit(preview),
+  });
+  return { ...room, early, teardowns, preview };
 }
 
 /** Maps each unit to the machine that it would newly get. Units that get several are left out. */

@@ -7,11 +7,11 @@ import type { Unit } from '@muster/core/model/unit';
 import { maxUnavailableCount } from '@muster/core/options/availability';
 import { lacksHealthCheck } from '@muster/core/options/health-check';
 import { parseRequirements } from '@muster/core/options/requirements';
+import { isLoadedUnitRolled } from '@muster/core/projects/loaded-daemons';
 import { describeUnitOwner } from '@muster/core/projects/pending-writes';
 import type { DueUnitWrite } from '@muster/core/projects/pending-writes';
 import { findRenamedJobs } from '@muster/core/projects/renamed-jobs';
 import { UnitFileSyntaxError } from '@muster/core/runtime/errors';
-import { isActive } from '@muster/core/status/activity';
 import { keptCopiesOf } from '@muster/core/status/kept-copies';
 import { unitFactsOf, jobRunContentHash } from '@muster/core/unit-facts/unit-facts';
 import { changedOptions, needsRestart } from '@muster/core/unit-file/compare';
@@ -125,14 +125,8 @@ function written(
     withOwnBundles(after),
   );
   const staysLaunched = current.desiredState === 'launched' && desiredState === 'launched';
-  const runs = [...(snapshot.states.get(name)?.values() ?? [])].some(isActive);
-  const staysLoaded = current.desiredState === 'loaded' && desiredState === 'loaded';
-  if (restarting !== undefined && runs && staysLoaded) {
-    const warning =
-      'it is only loaded, and runs on with its old file until its next start: `musterctl stop` ends it, so that its socket or timer starts it anew';
-    return { ...common, action: 'update', options, warnings: [...common.warnings, warning] };
-  }
-  if (restarting === undefined || !staysLaunched) return { ...common, action: 'update', options };
+  const isRolled = staysLaunched || isLoadedUnitRolled(snapshot, due, unitFactsOf(name, text));
+  if (restarting === undefined || !isRolled) return { ...common, action: 'update', options };
   const { maxUnavailable } = parseRequirements(after, name).requirements.availability;
   const size = isGlobal ? snapshot.assignments.get(name)?.size : sizes.get(templateOf(name) ?? '');
   const atOnce = maxUnavailableCount(maxUnavailable, size ?? 1);

@@ -60,7 +60,8 @@ export interface Assignment {
   readonly isPaused?: true;
   /**
    * The unit was up before the change that this assignment brings: on this machine or, unless it is
-   * global, on another one. The change then fails if an unmet condition skips the unit.
+   * global, on another one. The change then fails if an unmet condition skips the unit. A loaded
+   * unit has it only from a rolling update, and is then restarted for its new file and watched.
    */
   readonly wasUp?: true;
   /** A deploy brings this container, so the agent refuses it if it would lose data at each stop. */
@@ -167,4 +168,12 @@ export function mustWithholdUnitFile({ role, onPartition }: Assignment): boolean
  */
 export function isHolder({ role, isLeaving }: Pick<Assignment, 'role' | 'isLeaving'>): boolean {
   return role === 'holder' && isLeaving !== true;
+}
+
+/** Whether a failure of this copy counts against the change that its assignment brings. */
+export function isWatched({
+  desiredState,
+  wasUp,
+}: Pick<Assignment, 'desiredState' | 'wasUp'>): boolean {
+  return desiredState === 'launched' || wasUp === true;
 }

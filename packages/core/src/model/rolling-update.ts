@@ -108,3 +108,12 @@ export function waitsForTurn(unit: Unit, { hash, restarts }: Assignment): boolea
   // single machines do not wait for a turn.
   return hash !== unit.hash || restarts < unit.restarts;
 }
+
+/** Whether a rolling update restarts the unit: it is launched, or a loaded daemon that was running. */
+export function takesTurns({
+  desiredState,
+  rolling,
+}: Pick<Unit, 'desiredState' | 'rolling'>): boolean {
+  if (rolling === undefined) return false;
+  return desiredState === 'launched' || (desiredState === 'loaded' && rolling.isFileOnly !== true);
+}

@@ -1,3 +1,4 @@
+import { takesTurns } from '../model/rolling-update.ts';
 import { isBeingRestored } from '../data/backup-groups.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { ChangeFailure } from '../model/rolling-update.ts';
@@ -145,9 +146,8 @@ function lateCrashes({ snapshot, revision, scope, known }: Context): Entry[] {
 /** A stored failure blocks the rollout, whatever has happened to the failed instance since. */
 function storedFailures({ snapshot, scope, written }: Context): Entry[] {
   if (snapshot.changes.size === 0) return [];
-  const launched = scope.changed.filter(({ desiredState }) => desiredState === 'launched');
   const failures = [
-    ...launched.map((unit) => blockingFailure(snapshot, unit)),
+    ...scope.changed.filter(takesTurns).map((unit) => blockingFailure(snapshot, unit)),
     ...written.map(([name, { hash }]) => {
       const change = rollingUpdateOf(snapshot, name);
       const isForced = snapshot.units.get(name)?.desiredState === 'launched';

@@ -2,7 +2,7 @@ import { isBeingRestored } from '../data/backup-groups.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isHolder } from '../model/assignment.ts';
 import type { Assignment } from '../model/assignment.ts';
-import { waitsForTurn } from '../model/rolling-update.ts';
+import { waitsForTurn, takesTurns } from '../model/rolling-update.ts';
 import { describeFailedJobRun, isOnceJobDone } from '../model/job-run.ts';
 import { hasCurrentCounters } from '../model/restart-counters.ts';
 import type { Unit } from '../model/unit.ts';
@@ -32,7 +32,7 @@ const oldRun = 'it first finishes its run with the old file';
 export function unitProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgress {
   if (isBeingRestored(snapshot, unit.name))
     return progress('changing', [], 'its data are being restored');
-  const failure = unit.desiredState === 'launched' ? blockingFailure(snapshot, unit) : null;
+  const failure = takesTurns(unit) ? blockingFailure(snapshot, unit) : null;
   const copy = failure && [failure, ...failure.rolledBack].find((each) => each.unit === unit.name);
   if (failure === null || copy == null) return reportedUnitProgress(snapshot, unit);
   // The leader clears this failure once the copy is up again, which may take as long as a boot.

@@ -146,7 +146,7 @@ export function outcomeOf(
   { desiredState, wasUp }: Pick<Assignment, 'desiredState' | 'wasUp'>,
   facts?: Ending,
 ): CopyChangeOutcome {
-  if (desiredState === 'loaded') {
+  if (desiredState === 'loaded' && wasUp !== true) {
     // A timer or socket may run a loaded unit, but those runs do not affect the outcome.
     if (unitRefusalReason(state) !== null) return 'failed';
     return processActivityOf(state) === 'stopping' ? 'open' : 'done';

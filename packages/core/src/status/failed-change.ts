@@ -1,3 +1,4 @@
+import { takesTurns } from '../model/rolling-update.ts';
 import { confinedProjectOf } from '../confinement/ownership.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Assignment } from '../model/assignment.ts';
@@ -68,8 +69,7 @@ export function lastHealthyVersion(
  * does not show this: it may remain for the failure of other instances that an undo left alone.
  */
 export function isInUnfinishedChange(records: Pick<Records, 'changes'>, unit: Unit): boolean {
-  const isRolling = unit.rolling !== undefined && unit.desiredState === 'launched';
-  const change = isRolling ? rollingUpdateOf(records, unit.name) : null;
+  const change = takesTurns(unit) ? rollingUpdateOf(records, unit.name) : null;
   if (change === null) return false;
   return change.failures.length === 0 || blockingFailure(records, unit) !== null;
 }

@@ -2,7 +2,7 @@ import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { isHolder } from '@muster/core/model/assignment';
 import type { Assignment } from '@muster/core/model/assignment';
 import type { RemovalPolicy } from '@muster/core/model/project';
-import { waitsForTurn } from '@muster/core/model/rolling-update';
+import { waitsForTurn, takesTurns } from '@muster/core/model/rolling-update';
 import type { Unit } from '@muster/core/model/unit';
 import { currentProjectRevision, isDroppedByRevision } from '@muster/core/projects/pending-writes';
 import { blockingFailure, rollingUpdateOf } from '@muster/core/status/failed-change';
@@ -63,7 +63,7 @@ function classify(model: Model, name: string): Workload {
   const units = all.filter((unit) => unit.rolling !== undefined && !abandoned.has(unit.name));
   const waiting: ChangeMember[] = [];
   const updated: ChangeMember[] = [];
-  for (const unit of units.filter(({ desiredState }) => desiredState === 'launched')) {
+  for (const unit of units.filter(takesTurns)) {
     const copies = [...(snapshot.assignments.get(unit.name)?.values() ?? [])].filter(isHolder);
     for (const copy of copies.sort((a, b) => (a.machine < b.machine ? -1 : 1)))
       (waitsForTurn(unit, copy) ? waiting : updated).push({ unit, copy });

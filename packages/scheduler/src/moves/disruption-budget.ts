@@ -1,3 +1,4 @@
+import { takesTurns } from '@muster/core/model/rolling-update';
 import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { maxUnavailableCount } from '@muster/core/options/availability';
@@ -223,16 +224,24 @@ export class DisruptionBudget {
     });
   }
 
+  /** A loaded unit may be down at any time, so it counts only while an update restarts it. */
+  #isLoadedInTurn(name: string): boolean {
+    const unit = this.#stopping.has(name) ? this.#model.snapshot.units.get(name) : undefined;
+    return unit !== undefined && takesTurns(unit);
+  }
+
   #groupOf(name: string): Group {
     const template = templateOf(name);
     const known = this.#groups.get(template ?? name);
     if (known !== undefined) return known;
     const { up, others } =
       template === null ? { up: none, others: [name] } : this.#instancesOf(template);
-    const launched = [...others].filter((each) => isLaunched(this.#model, each));
-    const down = launched.filter((each) => this.#stopping.has(each) || !isUp(this.#model, each));
+    const members = [...others].filter(
+      (each) => isLaunched(this.#model, each) || this.#isLoadedInTurn(each),
+    );
+    const down = members.filter((each) => this.#stopping.has(each) || !isUp(this.#model, each));
     const missing = template === null ? [] : missingSuccessorsOf(this.#model, name);
-    const size = up.size + launched.length + missing.length;
+    const size = up.size + members.length + missing.length;
     const group = { size, down: new Set([...down, ...missing]) };
     if (up.size > 0) for (const each of this.#stopping) if (up.has(each)) group.down.add(each);
     this.#groups.set(template ?? name, group);

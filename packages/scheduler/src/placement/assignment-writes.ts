@@ -7,12 +7,12 @@ import type { Assignment, Placement, RescheduleHistory } from '@muster/core/mode
 import { isSameBackupGroup } from '@muster/core/model/backup-group';
 import type { RequestedMove } from '@muster/core/model/move';
 import { restartCountersFor } from '@muster/core/model/restart-counters';
-import { waitsForTurn } from '@muster/core/model/rolling-update';
+import { waitsForTurn, takesTurns } from '@muster/core/model/rolling-update';
 import type { Revision, Unit } from '@muster/core/model/unit';
 import { isTriggerUnit } from '@muster/core/options/companions';
 import { currentProjectRevision } from '@muster/core/projects/pending-writes';
 import { previousDataOwners } from '@muster/core/projects/renamed-units';
-import { isActive } from '@muster/core/status/activity';
+import { isActive, isDown } from '@muster/core/status/activity';
 import {
   failureBlockingNewFile,
   fileDuringHaltedChange,
@@ -282,10 +282,10 @@ function contentFor(
   present = unit.hash,
 ): Pick<Assignment, 'hash' | 'restarts'> & { readonly starts: number } {
   const counters = restartCountersFor(unit, machine);
-  const { rolling, desiredState } = unit;
+  const { rolling } = unit;
   if (rolling === undefined) return { hash: unit.hash, ...counters };
   const failure = failureBlockingNewFile(snapshot, unit);
-  const isDue = hasTurn === true || desiredState !== 'launched';
+  const isDue = hasTurn === true || !takesTurns(unit);
   if (failure === null && isDue) return { hash: unit.hash, ...counters };
   const waits = stored !== undefined && waitsForTurn(unit, stored);
   const own =
@@ -404,8 +404,9 @@ function pinChange(
  */
 function wasUp(plan: PlanState, next: Omit<Assignment, 'modRevision'>): boolean {
   const { unit, machine, role, desiredState } = next;
-  if (role !== 'holder' || desiredState !== 'launched') return false;
   const { model } = plan;
+  if (role !== 'holder') return false;
+  if (desiredState === 'loaded') return wasLoadedCopyUp(model, next);
   if (!model.snapshot.assignments.has(unit) && !plan.activeMoves.has(unit)) return false;
   const spec = model.specs.get(unit);
   const earlier = assignmentsOf(plan, unit).filter(
@@ -432,6 +433,18 @@ function wasUp(plan: PlanState, next: Omit<Assignment, 'modRevision'>): boolean 
         : isActive(state);
     })
   );
+}
+
+/** A loaded copy that its update has made fail keeps the flag, so that a rollback starts it. */
+function wasLoadedCopyUp(model: Model, next: Next): boolean {
+  const unit = model.snapshot.units.get(next.unit);
+  const stored = model.snapshot.assignments.get(next.unit)?.get(next.machine);
+  if (unit?.desiredState !== 'loaded' || !takesTurns(unit) || stored === undefined) return false;
+  if (stored.restarts !== next.restarts || stored.incarnation !== next.incarnation) return false;
+  if (stored.hash === next.hash) return stored.wasUp === true;
+  const state = reportedState(model, next.unit, next.machine);
+  if (state?.activeState === 'failed') return stored.wasUp === true;
+  return state === null || !isDown(state);
 }
 
 /** Sets `Assignment.hasTrees` if the assigned file names any bundle. */

@@ -1,3 +1,4 @@
+import { isWatched } from '@muster/core/model/assignment';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import { isActive } from '@muster/core/status/activity';
 import { copyKey } from '../hosts/copy-key.ts';
@@ -61,8 +62,8 @@ export function invocationKey(
   { unit, machine }: Copy,
 ): string {
   const state = states.get(unit)?.get(machine ?? '');
-  const isLaunched = assignments.get(unit)?.get(machine ?? '')?.desiredState === 'launched';
-  const run = isLaunched && isActive(state) ? state?.invocationId : null;
+  const copy = assignments.get(unit)?.get(machine ?? '');
+  const run = copy !== undefined && isWatched(copy) && isActive(state) ? state?.invocationId : null;
   return `${copyKey(unit, machine)} ${(state ?? units.get(unit))?.hash} ${run}`;
 }
 

@@ -38,7 +38,7 @@
 
 import type { Assignment } from '@muster/core/model/assignment';
 import { movesUnderWay } from '@muster/core/model/move';
-import { waitsForTurn } from '@muster/core/model/rolling-update';
+import { waitsForTurn, takesTurns } from '@muster/core/model/rolling-update';
 import type {
   RollingUpdate,
   RollingUpdateFields,
@@ -199,7 +199,10 @@ function requestsOf(
   const requests = [...added].map(([id, isRestart]): RollingRequestGroup => {
     if (isRestart) return { id, isRestart };
     const isChecked = units.some(
-      (unit) => unit.rolling?.id === id && needsErrorCheck(model, unit, stored),
+      (unit) =>
+        unit.rolling?.id === id &&
+        unit.desiredState === 'launched' &&
+        needsErrorCheck(model, unit, stored),
     );
     return isChecked ? { id, errorCheck: { result: 'pending' } } : { id };
   });
@@ -392,8 +395,8 @@ function availabilityOf(
       blueGreenStageIn(requests, member.unit) === 'restarting';
     (hasLasted(member, isProven ? 0 : minReadyMs) ? available : unavailable).push(member);
   }
-  const launched = units.filter(({ desiredState }) => desiredState === 'launched');
-  const needsCanary = launched.some((unit) => {
+  const rolled = units.filter(takesTurns);
+  const needsCanary = rolled.some((unit) => {
     const { name, hash } = unit;
     if (findBlockingFailure(failures, unit) !== null) return false;
     // The surge copies have served for `CanarySec=` already.
@@ -402,7 +405,7 @@ function availabilityOf(
     return replacement.hasCanary === true && lastHealthy.get(name) !== hash;
   });
   // A request that has not begun must not keep the copies of another one from becoming available.
-  const begun = updated.length > 0 ? updated.map(({ unit }) => unit) : launched;
+  const begun = updated.length > 0 ? updated.map(({ unit }) => unit) : rolled;
   const awaitsCounts = begun.some(
     (unit) => awaitsErrorCheck(requests, unit) && findBlockingFailure(failures, unit) === null,
   );
@@ -415,9 +418,9 @@ function availabilityOf(
     unavailable.some(
       ({ copy }) => hasRunningAgent(model, copy.machine) || trials.includes(copy.machine),
     ) ||
-    launched.some((unit) => isBetweenMachines(model, unit));
+    rolled.some((unit) => isBetweenMachines(model, unit));
   return {
-    isAvailable: launched.length === 0 || (!isBusy && available.length > 0),
+    isAvailable: rolled.length === 0 || (!isBusy && available.length > 0),
     awaitsCanary: (needsCanary && !hasCanary()) || awaitsCounts,
   };
 }

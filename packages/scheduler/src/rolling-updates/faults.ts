@@ -1,3 +1,4 @@
+import { isWatched } from '@muster/core/model/assignment';
 import type { Assignment } from '@muster/core/model/assignment';
 import type { Crash } from '@muster/core/model/check-state';
 import { formatUnitFailure } from '@muster/core/model/exit-status';
@@ -27,7 +28,7 @@ export function watchesInParallel(model: Model, copy: Assignment): boolean {
 export function rollingUpdateFaultOf(model: Model, copy: Assignment): ChangeFault | null {
   const { unit, machine } = copy;
   const state = upToDateState(model, unit, machine);
-  if (state === null) return null;
+  if (state === null || !isWatched(copy)) return null;
   const crash = crashFaultOf(model, copy);
   if (!hasFailedOn(model, unit, machine)) return crash;
   const { invocationId } = state;

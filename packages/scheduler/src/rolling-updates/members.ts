@@ -7,7 +7,7 @@ import type { ChangeMember } from '../model/workload.ts';
 export function isAssignmentCurrent({ unit, copy }: ChangeMember): boolean {
   return (
     copy.hash === unit.hash &&
-    copy.desiredState === 'launched' &&
+    copy.desiredState === unit.desiredState &&
     copy.incarnation === unit.createRevision &&
     hasCurrentCounters(unit, copy)
   );

@@ -6,9 +6,9 @@
  * `nextRolloutStep`, writes the step, and calls it again (`leader/rollout-controller.ts`). No phase
  * is stored. Each call derives it from the records, so a new leader simply continues:
  *
- * - Writing: some units are behind the revision, and are written. A launched unit with a new file
- *   gets it as a rolling update. A unit that is ordered `After=` another changed one waits until
- *   that is available, and the project lists it in `unwritten` meanwhile.
+ * - Writing: some units are behind the revision, and are written. A launched unit or a running
+ *   daemon gets a new file as a rolling update. A unit that is ordered `After=` another changed one
+ *   waits until that is available, and the project lists it in `unwritten` meanwhile.
  * - Waiting: the units are written, but some have not been up for `MinReadySec=`, or their rolling
  *   update is not over. The rollout has no failed state and no timeout: if a unit fails, it stays
  *   here until the unit recovers or another revision takes over. An undo is such a revision.
@@ -17,7 +17,8 @@
  *   without units, which destroys the project, the project's records are removed instead.
  *
  * The phases overlap when old units are in the way of new ones, as after the rename of a unit with
- * a port. Those are destroyed early, in steps (`core/src/projects/early-destroys.ts`).
+ * a port. Those are destroyed early, in steps (`core/src/projects/early-destroys.ts`). A unit
+ * whose stop would undo a new one's work ends before that is written (`teardown-order.ts` there).
  *
  * These rules must always hold:
  *
@@ -54,7 +55,8 @@ import {
   isDroppedByRevision,
   currentProjectRevision,
 } from '@muster/core/projects/pending-writes';
-import type { DueUnitWrite } from '@muster/core/projects/pending-writes';
+import type { DueUnitWrite, DueUnitWrites } from '@muster/core/projects/pending-writes';
+import { isLoadedUnitRolled } from '@muster/core/projects/loaded-daemons';
 import { findUndeclaredPortHolders } from '@muster/core/projects/port-holders';
 import { pinWriteBeforeDestroy } from '@muster/core/projects/destroyed-data';
 import { findRenamedJobs, inheritedJobRuns } from '@muster/core/projects/renamed-jobs';
@@ -63,6 +65,7 @@ import { findRolloutBlockers } from '@muster/core/projects/rollout-blockers';
 import { unitsWaitingForOrder } from '@muster/core/projects/rollout-order';
 import { rolloutScope, runningDroppedJobs } from '@muster/core/projects/rollout-scope';
 import type { RolloutScope } from '@muster/core/projects/rollout-scope';
+import { planTeardowns } from '@muster/core/projects/teardown-order';
 import { removalProgress, unitProgress } from '@muster/core/projects/unit-progress';
 import { isServing } from '@muster/core/status/condition';
 import {
@@ -137,15 +140,17 @@ export function nextRolloutStep(
   if (freeing !== null) return { ...readiness, step: freeing };
   const ending = destroyed.filter((name) => removalProgress(snapshot, name).state !== 'done');
   const awaitsPort = new Set(ending.flatMap((name) => holders.get(name) ?? []));
-  const writing = writingStep(snapshot, project, revision, unavailable, awaitsPort);
+  const { going, ...writes } = orderWrites(snapshot, project, revision, scope, unavailable);
+  const writing = writingStep(snapshot, project, revision, writes, writes.held.union(awaitsPort));
   if (writing !== null) return { ...readiness, step: writing };
   const early = planEarlyDestroys(snapshot, revision, scope, notUp);
   const isUp =
     project.unwritten.length + unavailable.size + early.waiting.size + early.awaited.size === 0;
   // A running job may need any of the dropped units, apart from those that would start it again.
-  const isIdle = runningDroppedJobs(snapshot, revision, scope).length === 0;
+  const jobs = new Set(runningDroppedJobs(snapshot, revision, scope).map(({ name }) => name));
+  const first = early.going.union(going.difference(jobs));
   const isDue = ({ name }: Unit): boolean =>
-    early.going.has(name) || (isUp && (isIdle || isTriggerUnit(name)));
+    first.has(name) || (isUp && (jobs.size === 0 || isTriggerUnit(name)));
   const pruning = destroy(toDestroy.filter(isDue).filter(mayGo));
   if (pruning !== null) return { ...readiness, step: pruning };
   const isOver = isUp && toDestroy.length === 0 && ending.length === 0;
@@ -203,19 +208,32 @@ function endingStep(
   return { type: 'end', project, revisions: stored.map(({ number }) => number) };
 }
 
+/** Returns the due units, those of them that have to wait, and the dropped units in their way. */
+function orderWrites(
+  snapshot: ClusterSnapshot,
+  project: Project,
+  revision: ProjectRevision,
+  scope: RolloutScope,
+  notYetAvailable: ReadonlySet<string>,
+) {
+  const writes = dueUnitWrites(snapshot, project, revision);
+  const held = unitsWaitingForOrder(snapshot, { project, revision, ...writes, notYetAvailable });
+  const ready = writes.due.filter(({ name }) => !held.has(name));
+  const { going, waiting } = planTeardowns(snapshot, { revision, scope, ready, notYetAvailable });
+  return { ...writes, going, held: new Set([...held.keys(), ...waiting.keys()]) };
+}
+
 function writingStep(
   snapshot: ClusterSnapshot,
   project: Project,
   revision: ProjectRevision,
-  notYetAvailable: ReadonlySet<string>,
-  awaitsPort: ReadonlySet<string>,
+  { due, blocked }: DueUnitWrites,
+  held: ReadonlySet<string>,
 ): RolloutWrite | null {
-  const { due, blocked } = dueUnitWrites(snapshot, project, revision);
   const pins = pinWrites(snapshot, revision, due);
   if (pins.length > 0) return { type: 'homes', project, writes: pins };
-  const held = unitsWaitingForOrder(snapshot, { project, revision, due, blocked, notYetAvailable });
   const mustWait = ({ name }: DueUnitWrite): boolean =>
-    held.has(name) || awaitsPort.has(name) || isBeingRestored(snapshot, name);
+    held.has(name) || isBeingRestored(snapshot, name);
   const waiting = due.filter(mustWait);
   const writes = due
     .filter((unit) => !mustWait(unit))
@@ -357,6 +375,7 @@ function rolloutUnitWrite(
   const veto = isNewer && wasStoppedDuringHold(snapshot, wanted.name) ? wanted.current : null;
   const due = veto === null ? wanted : { ...wanted, desiredState: veto.desiredState };
   const { name, current, hash, desiredState } = due;
+  const id = `${revision.project}/${revision.number}`;
   return {
     name,
     expect: current?.modRevision ?? 0,
@@ -366,8 +385,9 @@ function rolloutUnitWrite(
       desiredState,
       ...countsOf(due),
       ...carryOverRerun(current, due),
-      ...(heldBack(snapshot, due) ??
-        rollingOf(snapshot, due, `${revision.project}/${revision.number}`)),
+      ...(loadedRollingOf(snapshot, due, id) ??
+        heldBack(snapshot, due) ??
+        rollingOf(snapshot, due, id)),
       project: { name: revision.project, revision: revision.number },
       origin: (veto ?? revision).origin,
     },
@@ -381,6 +401,17 @@ function countsOf({ current, desiredState }: DueUnitWrite): RestartCounters {
   const isStopped = before !== desiredState && before !== 'inactive' && desiredState !== 'launched';
   if (isStopped) return bumpRestartCounter(current);
   return perMachine === undefined ? { restarts } : { restarts, perMachine };
+}
+
+function loadedRollingOf(
+  snapshot: ClusterSnapshot,
+  due: DueUnitWrite,
+  id: string,
+): Pick<Unit, 'rolling'> | null {
+  const { name, current, hash } = due;
+  if (!isLoadedUnitRolled(snapshot, due, unitFactsIn(snapshot, name, hash))) return null;
+  if (current?.hash !== hash) return { rolling: { id } };
+  return current.rolling === undefined ? null : { rolling: current.rolling };
 }
 
 /** Keeps a file that has failed a rolling update from a unit that is added, started or stopped. */

@@ -1,3 +1,4 @@
+import { isWatched } from '@muster/core/model/assignment';
 import type { Assignment } from '@muster/core/model/assignment';
 import { waitsForTurn } from '@muster/core/model/rolling-update';
 import { rollingUpdateOf } from '@muster/core/status/failed-change';
@@ -57,7 +58,7 @@ export function decideGlobalUnitTurns(
     );
   });
   if (unseen !== undefined) return { type: 'busy', reason: `it has to be up on ${unseen} first` };
-  const failed = updated.find(({ machine }) => hasFailedOn(model, name, machine));
+  const failed = updated.filter(isWatched).find(({ machine }) => hasFailedOn(model, name, machine));
   if (failed === undefined) return restartCopies(context, next, { updated, waiting });
   return { type: 'held', reason: `${name} has failed on ${failed.machine}` };
 }

@@ -1,3 +1,5 @@
+import { isWatched } from '@muster/core/model/assignment';
+import { takesTurns } from '@muster/core/model/rolling-update';
 import { templateOf, templateOrName } from '@muster/core/unit-file/unit-name';
 import { removalOf, workloadOf } from '../model/workload.ts';
 import { addUnit, isSchedulable } from '../hosts/host.ts';
@@ -207,9 +209,10 @@ class Turns {
     const { model, activeMoves } = this.#context;
     const unit = model.snapshot.units.get(name);
     if (activeMoves.has(name)) group.busy.add(name);
-    if (unit?.desiredState !== 'launched' || model.pending.has(name)) return;
+    if (unit === undefined || !takesTurns(unit) || model.pending.has(name)) return;
     const [holder] = holdersOf(model, name);
     if (holder !== undefined) {
+      if (unit.desiredState === 'loaded' && !isWatched(holder)) return;
       if (hasFailedOn(model, name, holder.machine)) {
         group.failure = { type: 'failed', unit: name, reason: `${name} has failed` };
         return;

@@ -217,11 +217,16 @@ function phrasesOf(change: UnitChangeWithPath): string[] {
     action === 'update' && from !== to ? `${from} -> ${to}` : null,
     change.skipsRun === true ? 'not run again' : null,
     change.isRestarted ? paceText(change) : null,
-    change.isFirst ? 'early, as a new unit needs the place' : null,
+    change.isFirst ? earlyText(change) : null,
   ].filter((phrase) => phrase !== null);
   // An update can be empty after an undo, if the unit never received the undone revision.
   const isSame = action === 'update' && phrases.length === 0 && change.options.length === 0;
   return isSame && !change.isRestarted ? ['the file in use stays the same'] : phrases;
+}
+
+function earlyText({ endsBefore }: UnitChangeWithPath): string {
+  if (endsBefore === undefined) return 'early, as a new unit needs the place';
+  return `before ${endsBefore} starts, as its stop would undo that unit's work`;
 }
 
 function paceText({ unit, atOnce, isGlobal, way }: UnitChangeWithPath): string | null {
