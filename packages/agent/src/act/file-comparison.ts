@@ -1,3 +1,4 @@
+import { isWatched } from '@muster/core/model/assignment';
 import type { Log } from '@muster/core/runtime/log';
 import { runtimeOptionsHash } from '@muster/core/unit-file/compare';
 import { tryParseUnitFile } from '@muster/core/unit-file/parser';
@@ -48,7 +49,7 @@ export class UnitFileComparer {
  * been started. Returns none if there is nothing to compare.
  */
 function versionsOf({ assignment, checkpoint }: UnitInput): string[] {
-  if (assignment?.desiredState !== 'launched' || checkpoint === null) return [];
+  if (assignment === null || !isWatched(assignment) || checkpoint === null) return [];
   if (assignment.role === 'released' || assignment.isLeaving === true) return [];
   const hasOneFile = checkpoint.runsWith === undefined && checkpoint.begins === undefined;
   if (hasOneFile && checkpoint.hash === assignment.hash) return [];

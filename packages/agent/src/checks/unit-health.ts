@@ -189,7 +189,7 @@ export class UnitHealthMonitor {
       ...(wasUp && { wasUp }),
       ...(container && { container }),
       ...(check === undefined ? {} : { check }),
-      ...(crash === undefined || checkpoint?.desiredState !== 'launched' ? {} : { crash }),
+      ...(crash === undefined || !reportsCrashes(input) ? {} : { crash }),
     };
   }
 
@@ -233,11 +233,16 @@ export class UnitHealthMonitor {
     const { systemd } = this.#options;
     const { unit, checkpoint, loaded } = input;
     const text = this.textOf(input);
-    const isLaunched = checkpoint?.desiredState === 'launched' && checkpoint.pending === null;
-    if (!isLaunched || input.assignment?.isLeaving === true) return [];
+    if (
+      !reportsCrashes(input) ||
+      checkpoint?.pending !== null ||
+      input.assignment?.isLeaving === true
+    )
+      return [];
     if (text === null || unitFactsOf(unit, text).isOneshot) return [];
     const times = loaded === null ? null : ((await systemd.runTimes([unit])).get(unit) ?? null);
-    const mayEndQuietly = !readRestartOptions(text).restartsAlways;
+    const mayEndQuietly =
+      checkpoint.desiredState === 'launched' && !readRestartOptions(text).restartsAlways;
     const crashes = detectCrashes(note, look, { times, mayEndQuietly });
     if (crashes.length === 0) return [];
     const wasStopped = (await systemd.fenced()).has(unit) || (await systemd.isStopping());
@@ -271,6 +276,12 @@ export class UnitHealthMonitor {
     if (note.check?.state === state && note.check.key === key) return note;
     return { ...note, check: { invocationId, key, state, since, holdMs } };
   }
+}
+
+/** Crashes of a loaded unit count only if a rolling update has restarted it. */
+function reportsCrashes({ assignment, checkpoint }: UnitInput): boolean {
+  if (checkpoint?.desiredState === 'launched') return true;
+  return assignment?.desiredState === 'loaded' && assignment.wasUp === true;
 }
 
 /** Returns a run's first tally. `noted` is the result from an earlier check or musterd process. */
