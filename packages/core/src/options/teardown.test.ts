@@ -13,6 +13,7 @@ test.each([
   ['RuntimeDirectory=a b', 'RuntimeDirectory=b'],
   ['RuntimeDirectory=a', 'PIDFile=/var/run/a/pid'],
   ['[Socket]\nListenStream=%t/a.sock', '[Socket]\nListenStream=/run/a.sock'],
+  ['[Socket]\nListenStream=80', '[Socket]\nListenStream=[::]:80'],
   ['[Mount]\nWhere=/srv', '[Mount]\nWhere=/srv/a'],
 ])('%j would undo %j', (old, next) => {
   expect(overlap(old, next)).toBe(true);
@@ -25,7 +26,6 @@ test.each([
   'ExecStop=podman stop %n',
   'RuntimeDirectory=%N',
   'RuntimeDirectory=a\nRuntimeDirectoryPreserve=yes',
-  '[Socket]\nListenStream=80',
 ])('%j is harmless in a rename', (lines) => {
   expect(overlap(lines)).toBe(false);
 });

@@ -80,3 +80,9 @@ test.each([
   const rollout = { stuckAt: { unit }, units: [{ unit: 'a.service', ...progress }] };
   expect(hasFailedUnit(rollout)).toBe(isUndone);
 });
+
+test('a oneshot whose stop undoes its work is no job that would run again', () => {
+  const lines = 'Type=oneshot\nRemainAfterExit=yes';
+  expect(refusalOf(lines)).toMatch(/old version of web@1.service again/);
+  expect(refusalOf(`${lines}\nExecStop=/b`)).toBeNull();
+});

@@ -90,9 +90,11 @@ export function atomicUndoRefusal(
     return `${option} does not allow downgrading ${names}`;
   }
   // A launched job with another file is restarted, unless it has Once=yes and that version has run.
+  // A setup is a state and no job: its stop has undone the run that is to be repeated.
   const jobs = namesOf(
     ({ unit, from, to, isRestarted }) =>
       factsOf(revision, unit)?.isOneshot === true &&
+      factsOf(revision, unit)?.isSetup !== true &&
       to === 'launched' &&
       (isRestarted || from !== 'launched'),
   );

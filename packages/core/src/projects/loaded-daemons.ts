@@ -24,8 +24,7 @@ export function isLoadedUnitRolled(
   const running = [...(snapshot.states.get(name)?.values() ?? [])].filter((each) => !isDown(each));
   if (running.length === 0 && !isInUnfinishedChange(snapshot, current)) return false;
   const before = unitFactsIn(snapshot, name, current.hash);
-  if (before.isOneshot && before.teardown.commands.length > 0)
-    return running.every((state) => processActivityOf(state) === 'exited');
+  if (before.isSetup) return running.every((state) => processActivityOf(state) === 'exited');
   const triggers = [...snapshot.units.values()]
     .filter((unit) => isTriggerUnit(unit.name))
     .map((unit) => ({ name: unit.name, facts: unitFactsIn(snapshot, unit.name, unit.hash) }));

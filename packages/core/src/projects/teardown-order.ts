@@ -1,10 +1,11 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { HandoverStep, ProjectRevision } from '../model/project.ts';
 import { isUpgraded } from '../model/releases.ts';
-import { teardownsOverlap } from '../options/teardown.ts';
+import { isEmptyTeardown, teardownsOverlap } from '../options/teardown.ts';
 import type { Teardown } from '../options/teardown.ts';
 import { isDown } from '../status/activity.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
+import type { UnitFacts } from '../unit-facts/unit-facts.ts';
 import { templateOrName } from '../unit-file/unit-name.ts';
 import type { DueUnitWrite } from './pending-writes.ts';
 import { renamedUnitsOf } from './renamed-units.ts';
@@ -31,7 +32,10 @@ interface OldCopy {
  */
 export function findTeardownClashes(snapshot: ClusterSnapshot, change: Change): HandoverStep[] {
   if (change.due.length === 0 || !isUpgraded(snapshot)) return [];
-  const old = change.dropped.flatMap((name) => copiesWithTeardown(snapshot, name));
+  const sockets = Map.groupBy(droppedSockets(snapshot, change.dropped), (each) => each.triggered);
+  const old = change.dropped.flatMap((name) =>
+    copiesWithTeardown(snapshot, name, sockets.get(name) ?? []),
+  );
   if (old.length === 0) return [];
   const due = change.due.filter(({ desiredState }) => desiredState !== 'inactive');
   return due
@@ -53,7 +57,23 @@ export function findTeardownClashes(snapshot: ClusterSnapshot, change: Change): 
     });
 }
 
-function copiesWithTeardown(snapshot: ClusterSnapshot, name: string): OldCopy[] {
+/** Reads the sockets from the revisions, because they may have ended before their services. */
+function droppedSockets(snapshot: ClusterSnapshot, dropped: readonly string[]): UnitFacts[] {
+  return dropped
+    .filter((name) => name.endsWith('.socket'))
+    .flatMap((name) => {
+      const revisions = [...snapshot.projectRevisions.values()].flatMap((all) => [...all.values()]);
+      const hashes = new Set(revisions.flatMap(({ units }) => units.get(name)?.hash ?? []));
+      return [...hashes].map((hash) => unitFactsIn(snapshot, name, hash));
+    });
+}
+
+/** @param sockets - the dropped sockets that this unit has got from systemd, and keeps open */
+function copiesWithTeardown(
+  snapshot: ClusterSnapshot,
+  name: string,
+  sockets: readonly UnitFacts[],
+): OldCopy[] {
   // A unit whose data a new one inherits ends first anyway, but only after that one is written.
   if (renamedUnitsOf(snapshot, name).length > 0) return [];
   const assigned = [...(snapshot.assignments.get(name)?.values() ?? [])];
@@ -63,10 +83,14 @@ function copiesWithTeardown(snapshot: ClusterSnapshot, name: string): OldCopy[] 
     ...reported.filter((state) => !isDown(state)),
   ]
     .filter(({ machine }) => snapshot.machines.get(machine)?.awaySince === null)
-    .map(({ unit, machine, hash }) => {
-      return { unit, machine, teardown: unitFactsIn(snapshot, unit, hash).teardown };
-    })
-    .filter(({ teardown }) => teardown.commands.length + teardown.paths.length > 0);
+    .flatMap(({ unit, machine, hash }) =>
+      [unitFactsIn(snapshot, unit, hash), ...sockets].map(({ teardown }) => ({
+        unit,
+        machine,
+        teardown,
+      })),
+    )
+    .filter(({ teardown }) => !isEmptyTeardown(teardown));
 }
 
 /** The progress of a rollout, as far as the order of its stops and starts depends on it. */

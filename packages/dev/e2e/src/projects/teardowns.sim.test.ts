@@ -75,3 +75,16 @@ test('MaxUnavailable=0 refuses the downtime', async () => {
     expect.stringContaining('only after the end of old.service'),
   ]);
 });
+
+test('a renamed socket waits for the old service, which keeps its port open', async () => {
+  const pair = (name: string): Units => [
+    service(name, 'v1', '[Service]\nExecStop=/bin/sleep 3'),
+    { name: `${name}.socket`, file: '[Socket]\nListenStream=80\n', desiredState: 'launched' },
+  ];
+  await start(1, pair('old'));
+  await cluster.begin({ units: pair('new'), defaults });
+  const { systemd } = cluster.machine(1);
+  while (systemd.peek('new.socket')?.activeState !== 'active') await cluster.clock.advance(100);
+  expect(systemd.peek('old.service')?.activeState ?? 'inactive').toBe('inactive');
+  expect(await cluster.rollout()).toMatchObject({ state: 'done' });
+});
