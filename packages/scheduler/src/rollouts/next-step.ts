@@ -79,6 +79,7 @@ import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { templateOrName, templateOf } from '@muster/core/unit-file/unit-name';
 import { CopyUptimeTimer } from '../placement/up-timer.ts';
 import type { UpSinceTimes } from '../placement/up-timer.ts';
+import { startsOfFailedTriggers } from './failed-triggers.ts';
 
 interface StepOptions {
   /** The current time, in boot-clock ms. */
@@ -143,6 +144,8 @@ export function nextRolloutStep(
   const { going, ...writes } = orderWrites(snapshot, project, revision, scope, unavailable);
   const writing = writingStep(snapshot, project, revision, writes, writes.held.union(awaitsPort));
   if (writing !== null) return { ...readiness, step: writing };
+  const starts = startsOfFailedTriggers(snapshot, revision, changed);
+  if (starts.length > 0) return { ...readiness, step: { type: 'units', project, writes: starts } };
   const early = planEarlyDestroys(snapshot, revision, scope, notUp);
   const isUp =
     project.unwritten.length + unavailable.size + early.waiting.size + early.awaited.size === 0;
