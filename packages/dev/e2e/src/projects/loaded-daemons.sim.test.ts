@@ -1,3 +1,4 @@
+import { startsOfFailedTriggers } from '@muster/scheduler/rollouts/failed-triggers';
 import { ProjectCluster, service, template } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';
 
@@ -98,4 +99,28 @@ test('instances take turns, so that a bad version reaches only one', async () =>
   expect(await cluster.programs()).toEqual({ 'web@2': 'v1', 'web@3': 'v1' });
   expect(await cluster.apply({ units: web('v2') })).toMatchObject({ state: 'done' });
   expect(await cluster.programs()).toEqual({ 'web@1': 'v2', 'web@2': 'v2', 'web@3': 'v2' });
+});
+
+test('a socket that has hit its limit is started only if its service has got a file since', async () => {
+  const socket = (port: number): Units[number] => {
+    const file = `[Socket]\nListenStream=${port}\n`;
+    return { name: 'api.socket', file, desiredState: 'launched' };
+  };
+  const startsAfter = async (units: Units) => {
+    await cluster.apply({ units });
+    const snapshot = await cluster.snapshot();
+    const failed = [...(snapshot.states.get('api.socket') ?? [])].map(
+      ([id, state]) => [id, { ...state, result: 'service-start-limit-hit' }] as const,
+    );
+    const states = new Map(snapshot.states).set('api.socket', new Map(failed));
+    const revisions = [...(snapshot.projectRevisions.get('shop')?.values() ?? [])].slice(-1);
+    return revisions.flatMap((revision) =>
+      startsOfFailedTriggers({ ...snapshot, states }, revision, [...snapshot.units.values()]),
+    );
+  };
+  await activate([...api('v1'), socket(80)]);
+  expect(await startsAfter([...api('v2'), socket(80)])).toMatchObject([
+    { name: 'api.socket', set: { perMachine: { [cluster.machine(1).id]: { starts: 1 } } } },
+  ]);
+  expect(await startsAfter([...api('v2'), socket(81)])).toEqual([]);
 });
