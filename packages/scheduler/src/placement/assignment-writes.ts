@@ -12,7 +12,7 @@ import type { Revision, Unit } from '@muster/core/model/unit';
 import { isTriggerUnit } from '@muster/core/options/companions';
 import { currentProjectRevision } from '@muster/core/projects/pending-writes';
 import { previousDataOwners } from '@muster/core/projects/renamed-units';
-import { isActive, isDown } from '@muster/core/status/activity';
+import { isActive, isDown, processActivityOf } from '@muster/core/status/activity';
 import {
   failureBlockingNewFile,
   fileDuringHaltedChange,
@@ -443,8 +443,8 @@ function wasLoadedCopyUp(model: Model, next: Next): boolean {
   if (stored.restarts !== next.restarts || stored.incarnation !== next.incarnation) return false;
   if (stored.hash === next.hash) return stored.wasUp === true;
   const state = reportedState(model, next.unit, next.machine);
-  if (state?.activeState === 'failed') return stored.wasUp === true;
-  return state === null || !isDown(state);
+  if (state === null || !isDown(state)) return true;
+  return stored.wasUp === true && processActivityOf(state) === 'failed';
 }
 
 /** Sets `Assignment.hasTrees` if the assigned file names any bundle. */
