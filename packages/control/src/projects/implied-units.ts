@@ -82,10 +82,18 @@ export function withDependencyLines(
   content: ProjectUnits,
   deployed: DeployedUnits,
 ): RequestedUnits {
+  const lines = impliedDependencyLines(content, (name) => deployed.isChanged(name));
+  return withAddedLines(requested, lines);
+}
+
+/** Appends lines to the files of units. An instance gets a file of its own only if it needs one. */
+export function withAddedLines(
+  requested: RequestedUnits,
+  lines: ReadonlyMap<string, readonly UnitOption[]>,
+): RequestedUnits {
   const texts = new Map(requested.map(({ name, file }) => [name, file]));
   const ownerOf = (name: string): string =>
     texts.get(name) === undefined ? (templateOf(name) ?? name) : name;
-  const lines = impliedDependencyLines(content, (name) => deployed.isChanged(name));
   if (lines.size === 0) return requested;
 
   // A template gets the lines that all its instances need, so that they keep sharing its file.

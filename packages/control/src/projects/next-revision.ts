@@ -117,11 +117,11 @@ export function isDestroyedInHold(
 export function wasRevisionUndone(
   snapshot: ClusterSnapshot,
   project: string,
-  wanted: ProjectUnits & { readonly withoutImplied?: ProjectUnits },
+  wanted: ProjectUnits & { readonly olderForms?: readonly ProjectUnits[] },
 ): boolean {
   const stored = [...(snapshot.projectRevisions.get(project)?.values() ?? [])];
   stored.sort((a, b) => a.number - b.number);
-  const forms = [wanted, wanted.withoutImplied ?? []].flat();
+  const forms = [wanted, ...(wanted.olderForms ?? [])];
   const index = stored.findLastIndex((revision) =>
     forms.some((form) => hasUnitsOf(snapshot, revision, form)),
   );

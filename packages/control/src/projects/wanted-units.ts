@@ -4,6 +4,7 @@ import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { ProjectLimits } from '@muster/core/model/limits';
 import { maxProjectUnits } from '@muster/core/model/project';
 import type { Project, ProjectRevision, WantedUnit } from '@muster/core/model/project';
+import { isUpgraded } from '@muster/core/model/releases';
 import { currentProjectRevision } from '@muster/core/projects/pending-writes';
 import { InvalidInputError, NotFoundError, UnitFileSyntaxError } from '@muster/core/runtime/errors';
 import { parseUnitName, templateOf } from '@muster/core/unit-file/unit-name';
@@ -16,11 +17,14 @@ import { addSandboxOptions } from '../limits/confine-units.ts';
 import type { CachingUnitFileParser } from '../units/check-requests.ts';
 import {
   deployedUnitsOf,
+  withAddedLines,
   withDependencyLines,
   withOnDemandUnitsLoaded,
   withStartedInstances,
 } from './implied-units.ts';
 import { withTriggersTied } from './keep-together.ts';
+import { hasUnitsOf } from './next-revision.ts';
+import { oneMachineLines } from './one-machine-lines.ts';
 import { planGeneratedSecrets, withFixedPort } from './plan-secrets.ts';
 import type { PlannedSecret } from './plan-secrets.ts';
 
@@ -34,8 +38,8 @@ export interface WantedProjectContent extends Pick<ProjectRevision, 'subject' | 
   readonly earlier?: ProjectRevision;
   /** The secrets of `GenerateSecret=`, including those that are set. */
   readonly secrets?: readonly PlannedSecret[];
-  /** The units without the additions of `implied-units.ts`, as 0.6.0 has stored them. */
-  readonly withoutImplied?: WantedProjectContent;
+  /** The same units with fewer additions, as 0.6.0 and 0.7.0 have stored them. */
+  readonly olderForms?: readonly WantedProjectContent[];
 }
 
 export type RevisionRequest = ProjectApplyRequest & {
@@ -115,10 +119,23 @@ function readDirectory(
     : withGeneratedUnits(snapshot, project, implied, reading);
 
   const tied = withDependencyLines(requested, content, deployed);
-  const whole = hasSameItems(tied, requested)
-    ? content
-    : { ...content, ...readUnits(snapshot, tied, reading, jobs) };
-  return whole === plain.content ? whole : { ...whole, withoutImplied: plain.content };
+  const read = (all: readonly RequestedUnit[]) => ({
+    ...content,
+    ...readUnits(snapshot, all, reading, jobs),
+  });
+  const base = hasSameItems(tied, requested) ? content : read(tied);
+
+  // A directory that 0.7.0 has deployed stays as it is until it changes, so that an upgrade starts
+  // nothing. A sandbox always reserves its limits, and allows no `Conflicts=` in `[Unit]`.
+  const getsLines =
+    isUpgraded(snapshot) &&
+    reading.limits === null &&
+    (last === null || !hasUnitsOf(snapshot, last, base));
+  const placeable = getsLines
+    ? withAddedLines(tied, oneMachineLines(project.name, base, snapshot))
+    : tied;
+  const whole = hasSameItems(placeable, tied) ? base : read(placeable);
+  return { ...whole, olderForms: [plain.content, base].filter((form) => form !== whole) };
 }
 
 /** Adds the jobs of `Backup=`, the ports of generated secrets, and `MachineOf=` for triggers. */

@@ -47,6 +47,7 @@ import type { UnitRouting } from './routing.ts';
 import { isInactiveWhenDone, isOneshot, readOnceOption } from './service-type.ts';
 import { readStickyOption } from './sticky.ts';
 import { readStrategy } from './strategy.ts';
+import { separatingUnitConflicts } from './unit-conflicts.ts';
 
 /** What a unit file says about the machines that can run the unit. Specifiers are expanded. */
 export interface Requirements
@@ -59,7 +60,7 @@ export interface Requirements
   readonly machineOf: readonly string[];
   /**
    * `Conflicts=`: globs of units that must not be on the same machine. This includes names from
-   * `[Unit]`, also of units that the cluster does not have.
+   * `[Unit]`, also of units that the cluster does not have, unless the two have to stay together.
    */
   readonly conflicts: readonly string[];
   /** `Replaces=`: globs of units that have to leave the machine where this one is placed. */
@@ -124,7 +125,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
   const availability = readAvailability(valueOf, hasNetworkName || isRouted);
   const machineId = machineIds[0] ?? null;
   const fleetConflicts = readUnitListOption(file, name, fleetSection, ['X-Conflicts', 'Conflicts']);
-  const unitConflicts = readUnitListOption(file, name, 'Unit', ['Conflicts']);
+  const unitConflicts = separatingUnitConflicts(file, name);
   const partition = readOnPartition(lastFleetValue(file, name, 'OnPartition'), name);
   const isFixed = isGlobal || machineId !== null;
   const needsQuadlet = name.endsWith('.service') && quadletTypeIn(file) !== null;

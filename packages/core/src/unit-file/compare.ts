@@ -16,8 +16,8 @@ interface ChangedOption {
 
 /**
  * Whether a unit that runs has to be restarted for this change of its file. It need not be for
- * `[X-Fleet]` (except `OnPartition=` and `Ports=auto`), `[Install]`, `Description=` and
- * `Documentation=`.
+ * `[X-Fleet]` (except `OnPartition=` and `Ports=auto`), `[X-Together]`, `[Install]`,
+ * `Description=` and `Documentation=`.
  *
  * The order of sections does not count. The order of options in a section does, because they can
  * override each other (`TimeoutSec=`, `TimeoutStopSec=`) or form one list (`ListenStream=`,
@@ -83,5 +83,5 @@ function isForRuntime({ section, name }: UnitOption): boolean {
   // For `OnPartition=stop` muster adds a dependency and an environment variable to the unit.
   if (section === 'X-Fleet') return name === 'OnPartition';
   if (section === 'Unit') return name !== 'Description' && name !== 'Documentation';
-  return section !== 'Install';
+  return section !== 'Install' && section !== 'X-Together';
 }

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { requestDrain } from '@muster/control/machines/write-maintenance';
+import { storeFormat } from '@muster/core/model/releases';
 import { readUnitDirectories } from '@muster/project-files/directory/read-directory';
 import { selectDeployment } from '@muster/project-files/environments/select-environment';
 import { writeFiles } from '@muster/project-files/testing/write-files';
@@ -174,5 +175,96 @@ describe('together: yes', () => {
     await apply({ 'b.service': fileOf('b') });
     expect(await machines('b.service', 'db.service')).toEqual(home);
     expect((await cluster.snapshot()).pins.has('shop-together.target')).toBe(true);
+  });
+});
+
+describe('a folder for one machine', () => {
+  const conflicting = (other: string, rest: string) => `[Unit]\nConflicts=${other}\n${rest}`;
+  const coldBackup = {
+    ...key,
+    ...pair,
+    'app.service': fileOf('app'),
+    'job.service': conflicting('app.service', `After=app.service\n${job}`),
+  };
+  const limited = (fleet = '') =>
+    `[Service]\nExecStart=/bin/a\nCPUQuota=75%\nMemoryMax=700M\n[X-Fleet]\n${fleet}`;
+  const overbooked = {
+    'a.service': limited(),
+    'web@.service': limited(),
+    'muster.yaml': 'together: yes\nunits: { web@: 2 }',
+  };
+
+  async function unplaced(): Promise<string[]> {
+    const { units, assignments } = await cluster.snapshot();
+    return [...units.keys()].filter((name) => !name.includes('@.') && !assignments.has(name));
+  }
+
+  function setFormat(format: number): void {
+    const stored = JSON.parse(cluster.store.value('/muster/cluster') ?? '') as object;
+    cluster.store.put('/muster/cluster', JSON.stringify({ ...stored, format }));
+  }
+
+  test.each([
+    ['a job that conflicts with a service', coldBackup],
+    ['the reverse', { ...key, ...pair, 'a.service': conflicting('job.service', fileOf('a')) }],
+    ['limits that exceed the machine', overbooked],
+  ])('%s: all units get one machine, also after a drain', async (_, files) => {
+    await apply(files);
+    const [first] = await machines();
+    await drain(first);
+    expect(await unplaced()).toEqual([]);
+    expect(await machines()).toEqual([expect.not.stringMatching(first ?? '')]);
+  });
+
+  test.each([
+    ['MachineOf=db.service', 1],
+    ['MachineID=m2', 1],
+    ['', 2],
+  ])('units that conflict and have "%s" need %d machines', async (line, count) => {
+    await apply({
+      ...pair,
+      'db.service': fileOf('db'),
+      'app.service': fileOf('app', line),
+      'job.service': conflicting('app.service', `${job}[X-Fleet]\n${line}`),
+      'job.timer': `${timer}[X-Fleet]\nMachineOf=job.service`,
+    });
+    expect(await machines('app.service', 'job.service')).toHaveLength(count);
+  });
+
+  test('a service keeps running when the job that it conflicts with is dropped', async () => {
+    await apply({ ...key, ...pair });
+    await apply({ 'app.service': conflicting('job.service', fileOf('app')) });
+    const { jobs } = cluster;
+    for (const name of Object.keys(pair)) rmSync(join(directory, name));
+    await apply({});
+    expect([await unplaced(), cluster.jobs]).toEqual([[], jobs]);
+  });
+
+  test('a reservation in the file still counts, and so do the limits of other projects', async () => {
+    const reserved = limited('CPUReservation=0.75');
+    await cluster.apply(await read({ ...key, 'a.service': reserved, 'b.service': reserved }));
+    expect(await unplaced()).toHaveLength(1);
+    await apply({ 'a.service': limited(), 'b.service': limited(), 'muster.yaml': 'project: shop' });
+    expect(await machines('a.service', 'b.service')).toHaveLength(2);
+  });
+
+  test('the upgrade places nothing, and the next change does so without a restart', async () => {
+    setFormat(1);
+    await cluster.apply(await read({ ...coldBackup, ...overbooked }));
+    const before = await unplaced();
+    expect(before).toEqual(expect.arrayContaining(['job.service', 'web@2.service']));
+    const { jobs } = cluster;
+    setFormat(storeFormat);
+    await cluster.clock.advance(60_000);
+    expect(await cluster.plan(await read())).toMatchObject({ hasChanges: false });
+    expect([await unplaced(), cluster.jobs]).toEqual([before, jobs]);
+
+    const { changes } = await cluster.plan(await read({ 'new.service': fileOf('new') }));
+    const existing = changes.filter(({ unit }) => unit !== 'new.service');
+    expect(existing.flatMap(({ options }) => options)).not.toContainEqual(
+      expect.objectContaining({ needsRestart: true }),
+    );
+    await apply({});
+    expect(await unplaced()).toEqual([]);
   });
 });
