@@ -180,11 +180,13 @@ function codeOf(value: string): string {
   return `U+${code.toString(16).toUpperCase().padStart(4, '0')}`;
 }
 
-/**
- * Returns whether the value contains a comment: a `#` that is a word of its own. Only some options
- * accept such a value. For all others systemd reports an error itself.
- */
+/** These options hold the content of a file, which may have comments. */
+const contentOption = /^(?:SetCredential|StandardInputText)$/;
+
+/** Returns whether the value contains a comment. In a command, `#fff` may be an argument. */
 function hasComment({ section, name, value }: UnitOption): boolean {
-  if (section !== fleetSection && !name.startsWith('Exec')) return false;
-  return value.includes('#') && /\s#(?:\s|$)/.test(value.replace(/"[^"]*"|'[^']*'/g, '""'));
+  const isOfOtherProgram = section.startsWith('X-') && section !== fleetSection;
+  if (!value.includes('#') || isOfOtherProgram || contentOption.test(name)) return false;
+  const mayBeCommand = section === fleetSection || /^Exec|(?:Cmd|Args)$/.test(name);
+  return (mayBeCommand ? /\s#(?:\s|$)/ : /\s#/).test(value.replace(/"[^"]*"|'[^']*'/g, '""'));
 }

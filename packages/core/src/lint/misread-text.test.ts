@@ -26,6 +26,8 @@ test('characters that look like a space are named', () => {
 
 test.each([
   ['ExecStop=/bin/sleep 5 # a while', 'Service', 'ExecStop'],
+  ['User=x # note', 'Service', 'User'],
+  ['EnvironmentFile=-/x #note', 'Service', 'EnvironmentFile'],
   ['[X-Fleet]\nMachineMetadata=region=eu # Frankfurt', 'X-Fleet', 'MachineMetadata'],
 ])('a comment behind a value causes a warning: %j', (text, section, name) => {
   expect(warningsOf(`${text}\n`)).toEqual([
@@ -33,7 +35,11 @@ test.each([
   ]);
 });
 
-test.each(["ExecStop=/bin/sh -c 'a # b'", 'ExecStop=/bin/x --colour #fff', 'ExecStop=/bin/x a#'])(
-  'not a comment: %s',
-  (text) => expect(warningsOf(`${text}\n`)).toEqual([]),
-);
+test.each([
+  "ExecStop=/bin/sh -c 'a # b'",
+  'ExecStop=/bin/x --colour #fff',
+  'ExecStop=/bin/x a#',
+  'Environment="A=b # c" D=#fff',
+  'StandardInputText=echo a # b',
+  '[X-Other]\nA=b # c',
+])('not a comment: %s', (text) => expect(warningsOf(`${text}\n`)).toEqual([]));

@@ -146,11 +146,7 @@ test.each([
       'Also=c.path has no effect: muster does not enable other units',
     ],
   ],
-  [
-    'DefaultInstance=',
-    'DefaultInstance=1',
-    ['DefaultInstance=1 has no effect: muster does not run templates'],
-  ],
+  ['DefaultInstance=, which "new" reads', 'DefaultInstance=1', []],
   ['a specifier', 'WantedBy=%v.target', ['WantedBy=%v.target has no effect: %v is not supported']],
   ['a lone %', 'WantedBy=b.target%', ['WantedBy=b.target% has no effect: % is not supported']],
   [

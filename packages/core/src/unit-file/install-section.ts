@@ -87,10 +87,6 @@ function otherOptions(file: UnitFile): string[] {
       (unit) => `Also=${unit} has no effect: muster does not enable other units`,
     ),
     ...firstFewSentences(
-      words(file, 'DefaultInstance'),
-      (instance) => `DefaultInstance=${instance} has no effect: muster does not run templates`,
-    ),
-    ...firstFewSentences(
       unknown,
       (option) =>
         `${option} in [${section}] has no effect; the nearest known option is ${closestWord(option, known)}`,
