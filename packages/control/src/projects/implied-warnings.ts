@@ -3,6 +3,7 @@ import {
   quotedSettingsLine,
   unusedJobWarning,
 } from '@muster/core/projects/start-advice';
+import { startWarnings } from '@muster/core/projects/start-warnings';
 import {
   missingStartedInstances,
   projectDependencyWarnings,
@@ -48,7 +49,7 @@ function findWarnings({ request, wanted, due }: RevisionDraft): UnitWarning[] {
   const ofDependencies = projectDependencyWarnings(wanted).flatMap(({ isOptional, ...warning }) =>
     isOptional && !changed.has(warning.unit) ? [] : warning,
   );
-  return [...ofStates, ...ofInstances, ...ofDependencies];
+  return [...ofStates, ...ofInstances, ...ofDependencies, ...startWarnings(wanted)];
 }
 
 function onDemandWarning(unit: string): string {

@@ -1,6 +1,15 @@
 import { nameOfTriggeredUnit } from '@muster/core/options/companions';
-import { handlersOf, unitsPulledIn, unitsThatEnable } from '@muster/core/options/dependencies';
+import {
+  handlersOf,
+  requiredMounts,
+  unitsPulledIn,
+  unitsThatEnable,
+} from '@muster/core/options/dependencies';
+import { earlyBootLine } from '@muster/core/options/early-boot';
+import { isNamedByMachineOf } from '@muster/core/options/machine-of';
+import { readUnitListOption } from '@muster/core/options/option-values';
 import { parseRequirements } from '@muster/core/options/requirements';
+import { isOneshot } from '@muster/core/options/service-type';
 import { quotedSettingsLine } from '@muster/core/projects/start-advice';
 import { isSystemdTrue, lastOption } from '@muster/core/unit-file/parser';
 import { reservedNameProblem } from '@muster/core/unit-file/reserved-names';
@@ -8,13 +17,16 @@ import { parseUnitName, templateOrName } from '@muster/core/unit-file/unit-name'
 import type { DirectoryUnit } from '@muster/project-files/directory/read-directory';
 import type { EnabledUnits } from '@muster/project-files/directory/read-enabled-units';
 import { unitsStartedAtBoot } from '@muster/project-files/directory/started-at-boot';
-import { hasSection } from '@muster/project-files/directory/who-starts';
+import { hasSection, startRelationsOf } from '@muster/project-files/directory/who-starts';
 
 /** What becomes of a unit in an existing folder. */
 export interface UnitDecision {
   readonly name: string;
-  /** `default` is for a unit with `[X-Fleet]`, which was written for a cluster. */
-  readonly state: 'launched' | 'loaded' | 'default' | 'template';
+  /**
+   * `default` is for a unit with `[X-Fleet]`, which was written for a cluster. An `inactive` unit
+   * stays with the host.
+   */
+  readonly state: 'launched' | 'loaded' | 'inactive' | 'default' | 'template';
   readonly reason: string;
 }
 
@@ -26,8 +38,9 @@ export function decideUnitStates({ units, named }: EnabledUnits): UnitDecision[]
   const defaultOf = (unit: DirectoryUnit): string =>
     unit.startHint === 'on-demand' ? 'loaded' : unit.desiredState;
   const running = plain.filter((unit) => keepsDefault(unit) && defaultOf(unit) === 'launched');
-  const atBoot = unitsStartedAtBoot(
-    plain,
+  const early = earlyUnits(plain.filter((unit) => !hasSection(unit, 'X-Fleet')));
+  const launched = launchedUnits(
+    plain.filter(({ name }) => !early.has(name)),
     running.map(({ name }) => name),
   );
   const later = laterStarts(units);
@@ -41,10 +54,71 @@ export function decideUnitStates({ units, named }: EnabledUnits): UnitDecision[]
       return { name, state: 'template', reason };
     }
     if (keepsDefault(unit)) return { name, state: 'default', reason: defaultOf(unit) };
-    const by = atBoot.get(name);
-    if (by !== undefined) return { name, state: 'launched', reason: `starts with ${by}` };
+    const whyEarly = early.get(name);
+    if (whyEarly !== undefined) return { name, state: 'inactive', reason: whyEarly };
+    const reason = launched.get(name);
+    if (reason !== undefined) return { name, state: 'launched', reason };
     return { name, state: 'loaded', reason: later.get(name) ?? 'nothing enables or starts it' };
   });
+}
+
+/** Says why units stay with the host: the early ones of a boot, what they wait for, and their triggers. */
+function earlyUnits(units: readonly DirectoryUnit[]): Map<string, string> {
+  const atBoot = unitsStartedAtBoot(units, []);
+  const byName = new Map(units.map((unit) => [unit.name, unit]));
+  const reasons = new Map<string, string>();
+  for (const unit of units) {
+    const line = earlyBootLine(unit, unit.name);
+    if (line !== null && atBoot.has(unit.name))
+      reasons.set(unit.name, `runs on the host before muster: ${line}`);
+  }
+  // The loop also visits the units that it adds.
+  for (const name of reasons.keys()) {
+    const file = byName.get(name) ?? { options: [] };
+    const after = readUnitListOption(file, name, 'Unit', ['After']);
+    const awaited = [
+      ...unitsPulledIn(file, name).filter((other) => after.includes(other)),
+      ...requiredMounts(file, name).map(({ unit }) => unit),
+    ];
+    for (const other of awaited.filter((each) => byName.has(each)))
+      reasons.getOrInsert(other, `${name} needs it on the host`);
+    for (const other of units.filter((each) => nameOfTriggeredUnit(each, each.name) === name))
+      reasons.getOrInsert(other.name, `starts ${name} on the host`);
+  }
+  return reasons;
+}
+
+/**
+ * Says why units are launched: a boot starts them, or a launched sidekick follows them.
+ * @param running - units that start in any case
+ */
+function launchedUnits(
+  units: readonly DirectoryUnit[],
+  running: readonly string[],
+): Map<string, string> {
+  const daemons = daemonNames(units);
+  const reasons = new Map<string, string>();
+  for (let size = -1; size !== reasons.size;) {
+    size = reasons.size;
+    for (const [name, by] of unitsStartedAtBoot(units, [...running, ...reasons.keys()]))
+      reasons.getOrInsert(name, `starts with ${by}`);
+    for (const unit of units.filter(({ name }) => reasons.has(name) || running.includes(name))) {
+      const { machineOf } = parseRequirements(unit, unit.name).requirements;
+      for (const daemon of daemons.filter((name) => isNamedByMachineOf(machineOf, name)))
+        reasons.getOrInsert(daemon, `${unit.name} names it in MachineOf=`);
+    }
+  }
+  return reasons;
+}
+
+/** A service that a timer, socket, path or event starts may be a job even without `Type=oneshot`. */
+function daemonNames(units: readonly DirectoryUnit[]): string[] {
+  const { handlers } = startRelationsOf(units);
+  const triggered = new Set(units.map((unit) => nameOfTriggeredUnit(unit, unit.name)));
+  return units
+    .filter((unit) => unit.name.endsWith('.service') && !isOneshot(unit))
+    .map(({ name }) => name)
+    .filter((name) => !triggered.has(name) && !handlers.has(name));
 }
 
 /** Says for units, and for the templates of instances, what starts them after the boot. */

@@ -85,6 +85,9 @@ function settingsText(
     '',
     '# launched: muster starts it, as a boot does after "systemctl enable".',
     '# loaded: it is on the machine, and runs only when something starts it.',
+    ...(decisions.some(({ state }) => state === 'inactive')
+      ? ['# inactive: muster puts it on no machine.']
+      : []),
     'units:',
     ...decisions.map(settingsLine),
     '',
@@ -102,6 +105,10 @@ function settingsLine({ name, state, reason }: UnitDecision): string {
 const headings = new Map<UnitDecision['state'], string>([
   ['launched', 'These will run, as after "systemctl enable" and a boot:'],
   ['loaded', 'These are only loaded, and run when something starts them:'],
+  [
+    'inactive',
+    'These stay with the host, because muster starts its units late in a boot. Install and enable them there:',
+  ],
   ['default', 'These have [X-Fleet], and keep their default:'],
   ['template', 'These are templates:'],
 ]);

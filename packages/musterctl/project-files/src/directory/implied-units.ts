@@ -1,4 +1,5 @@
 import { unusedJobWarning } from '@muster/core/projects/start-advice';
+import { startWarnings } from '@muster/core/projects/start-warnings';
 import {
   impliedDependencyLines,
   missingStartedInstances,
@@ -43,7 +44,11 @@ export function directoryWarnings(units: readonly DirectoryUnit[]): Map<string, 
       return [name, isJob ? [unusedJobWarning(name)] : []];
     }),
   );
-  for (const { unit, message } of projectDependencyWarnings(contentOf(units)))
+  const content = contentOf(units);
+  for (const { unit, message } of [
+    ...projectDependencyWarnings(content),
+    ...startWarnings(content),
+  ])
     warnings.get(unit)?.push(message);
   return warnings;
 }

@@ -131,3 +131,49 @@ test('units in subfolders are named, with or without units at the top', async ()
   writeFiles(cli().dir, { 'my db/muster.yaml': 'project: db\n' });
   expect((await run('lint .')).err).not.toContain(warning);
 });
+
+test('an early unit of the boot stays with the host, with what it needs and its timer', async () => {
+  const { out } = await runNew({
+    'rules.service': `[Unit]\nBefore=network-pre.target\nRequires=sets.service\nAfter=sets.service\n${service}${enabled}`,
+    'sets.service': service,
+    'rules.timer': timer + enabled,
+    'tune.service': `[Unit]\nDefaultDependencies=no\n${service}[Install]\nWantedBy=sysinit.target\n`,
+    'web.service': `[Unit]\nDefaultDependencies=no\nBefore=shutdown.target\n${service}${enabled}`,
+    'srv.mount': `[Unit]\nBefore=local-fs.target\n[Mount]\nWhat=/a\nWhere=/srv\n${enabled}`,
+  });
+  const early = ['rules.service', 'rules.timer', 'sets.service', 'tune.service'];
+  expect(await unitsIn('inactive')).toEqual(early);
+  expect(await unitsIn('launched')).toEqual(['home-together.target', 'srv.mount', 'web.service']);
+  expect(out).toMatch(/stay with the host.*\n +rules\.service .*Before=network-pre\.target/);
+  expect((await run('lint .')).out).not.toContain('late in a boot');
+
+  writeFiles(cli().dir, { 'muster.yaml': 'project: home\n' });
+  expect((await run('lint .')).out).toMatch(/^tune\.service:6: warning: .*late in a boot/m);
+});
+
+test('a daemon that a launched sidekick follows is launched, but no job', async () => {
+  const sidekick = (of: string) => `${service}[X-Fleet]\nMachineOf=${of}\n`;
+  await runNew({
+    'announce.service': sidekick('web.service restore.service report.service'),
+    'web.service': `[Unit]\nWants=cache.service\n${service}`,
+    'cache.service': service,
+    'restore.service': `${service}Type=oneshot\n`,
+    'report.service': service,
+    'report.timer': timer,
+    'check.service': sidekick('idle.service'),
+    'check.timer': timer,
+    'idle.service': service,
+  });
+  expect(await unitsIn('launched')).toEqual(['announce.service', 'cache.service', 'web.service']);
+});
+
+test.each([
+  ['', '', true],
+  ['OnBootSec=1min\n', '', false],
+  ['[Unit]\nRequires=job.service\n', '', false],
+  ['', enabled, false],
+])('lint warns of a timer that waits for a first run (%#)', async (ofTimer, ofJob, warns) => {
+  const repeating = `[Timer]\nOnUnitActiveSec=1h\n${ofTimer}${enabled}`;
+  await runNew({ 'job.timer': repeating, 'job.service': service + ofJob });
+  expect((await run('lint .')).out.includes('never fires')).toBe(warns);
+});
