@@ -240,6 +240,7 @@ export class UnitHealthMonitor {
     )
       return [];
     if (text === null || unitFactsOf(unit, text).isOneshot) return [];
+    if (note.takenDown !== undefined && look.failedStart === null) return [];
     const times = loaded === null ? null : ((await systemd.runTimes([unit])).get(unit) ?? null);
     const mayEndQuietly =
       checkpoint.desiredState === 'launched' && !readRestartOptions(text).restartsAlways;

@@ -1,10 +1,33 @@
 import type { JobEnd, LoadedUnit } from '@muster/core/interfaces/systemd';
+import type { Assignment } from '@muster/core/model/assignment';
 import type { Log } from '@muster/core/runtime/log';
 import { expandSpecifiers } from '@muster/core/unit-file/unit-name';
 import { isUnitStopping, isRunningOrChanging } from './predicates.ts';
+import { noJob, request } from './run-request.ts';
+import type { RunRequest } from './run-request.ts';
 import { readRestartOptions } from './unit-options.ts';
 import type { AgentRestartOptions } from './unit-options.ts';
-import type { UnitFileReader, UnitInput } from './unit-task.ts';
+import type { MachineFacts, UnitFileReader, UnitInput } from './unit-task.ts';
+
+/** Chooses the job for a launched unit whose assignment has been carried out. */
+export function requestForHealing(
+  { unit, loaded }: UnitInput,
+  { hash }: Assignment,
+  facts: MachineFacts,
+): RunRequest {
+  if (isRunningOrChanging(loaded) || loaded?.job != null) return noJob;
+  const start = (reason: string, isHealing = true) => ({ ...request('start', reason), isHealing });
+  if (facts.fenced.has(unit))
+    return start('the lease is back, and the unit was stopped because it was lost');
+  const recovery = facts.recoveryOf?.(unit);
+  if (recovery !== undefined) {
+    // An ordinary start has no backoff and does not count as flapping, but it needs the lease.
+    const isHealing = recovery.isRetry === true || !facts.isLeaseValid;
+    return start('it went down with another unit', isHealing);
+  }
+  const mustStart = loaded?.activeState !== 'failed' && facts.mustStayUp(unit, hash);
+  return mustStart ? start('found inactive though Restart=always') : noJob;
+}
 
 /** Results of a start job that say nothing about the unit itself. The agent starts it again. */
 const transientEnds: ReadonlySet<string> = new Set(['dependency', 'timeout', 'canceled']);

@@ -1,5 +1,5 @@
 import type { AgentRegistry } from '@muster/core/interfaces/agent-registry';
-import type { UnitCheckpoint } from '@muster/core/interfaces/local-state';
+import type { TakenDown, UnitCheckpoint } from '@muster/core/interfaces/local-state';
 import type { JobEnd, LoadedUnit } from '@muster/core/interfaces/systemd';
 import type { Assignment } from '@muster/core/model/assignment';
 import type { JobRunMark } from '@muster/core/model/job-run';
@@ -49,6 +49,8 @@ export interface MachineFacts {
   readonly fenced: ReadonlySet<string>;
   /** Returns whether a launched unit must be started whenever it is down. See `AgentRestartPolicy`. */
   readonly mustStayUp: (unit: string, hash: string) => boolean;
+  /** Returns the note of a unit that went down with another one, once it may start again. */
+  readonly recoveryOf?: (unit: string) => TakenDown | undefined;
 }
 
 /** The next step of one unit. */

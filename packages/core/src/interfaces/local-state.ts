@@ -175,7 +175,7 @@ export interface UnitCheckpoint {
   readonly note?: InvocationNote;
 }
 
-/** The agent's observations of the runs of a service. Times are boot-clock ms. */
+/** The agent's observations of the runs of a unit. Times are boot-clock ms. */
 export interface InvocationNote {
   /** The run that was active at the last observation, unless muster has stopped it since. */
   readonly active?:
@@ -191,9 +191,22 @@ export interface InvocationNote {
   /** The invocation id of the last run whose end the agent has already processed. */
   readonly ended?: string | undefined;
   readonly crash?: Crash | undefined;
+  /** When a launched unit that can go down with another one was first seen up. Absent if it is down. */
+  readonly upSince?: number | undefined;
+  readonly takenDown?: TakenDown | undefined;
   /** The health check results of a run. `key` identifies the definition of the check. */
   readonly check?:
     (SavedHealthCheckState & { readonly invocationId: string; readonly key: string }) | undefined;
+}
+
+/** A launched unit is down because of other units, and the agent will start it again. */
+export interface TakenDown {
+  /** The units at which the stop began. They have to be up first, even if it does not need them. */
+  readonly by: readonly string[];
+  /** The latest assignment that the machine had carried out by then. */
+  readonly revision: Revision;
+  /** A start has failed for a dependency, so the next ones come at growing intervals. */
+  readonly isRetry?: true;
 }
 
 export interface SavedHealthCheckState {

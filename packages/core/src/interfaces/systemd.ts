@@ -86,7 +86,7 @@ export interface Systemd {
    * has 0.
    */
   restarts(names: readonly string[]): Promise<ReadonlyMap<string, number>>;
-  /** Returns the timestamps of services. Call it only for services that were just listed. */
+  /** Returns the timestamps of units. Call it only for units that were just listed. */
   runTimes(names: readonly string[]): Promise<ReadonlyMap<string, InvocationTimes>>;
   /**
    * Reads from the journal how an earlier invocation ended, which spawns a process.

@@ -98,7 +98,7 @@ function mountedPaths(file: UnitFile): { path: string; line: string }[] {
 }
 
 /** The name of a mount or slice is a path with dashes, so `a-b.slice` lies in `a.slice`. */
-function withParents({ unit, line }: UnitDependency): UnitDependency[] {
+export function withParents({ unit, line }: UnitDependency): UnitDependency[] {
   const { stem, type } = parseUnitName(unit);
   const parts = stem.split('-');
   return parts.map((_, i) => ({ unit: `${parts.slice(0, i + 1).join('-')}.${type}`, line }));

@@ -143,6 +143,12 @@ function readNote(f: JsonFields): InvocationNote {
       ...active.optionalPart('destinations', () => active.texts('destinations')),
     })),
     ...f.optionalTexts('ended'),
+    ...(f.has('upSince') && { upSince: f.amount('upSince') }),
+    ...f.optionalPart('takenDown', (down) => ({
+      by: down.listOfTexts('by'),
+      revision: down.count('revision'),
+      ...down.marks('isRetry'),
+    })),
     ...f.optionalPart('crash', parseCrashRecord),
     ...f.optionalPart('check', (check) => ({
       invocationId: check.text('invocationId'),

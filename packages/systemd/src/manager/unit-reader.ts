@@ -56,9 +56,10 @@ export class UnitReader {
         const us = Number(await this.#calls.property(name, from, `${event}TimestampMonotonic`));
         return us === 0 ? null : us / 1_000 + offsetMs;
       };
+      const isService = name.endsWith('.service');
       const [restarts, mainStartedAt, activeAt, activeUntil] = await Promise.all([
-        this.#calls.property(name, serviceInterface, 'NRestarts'),
-        time(serviceInterface, 'ExecMainStart'),
+        isService ? this.#calls.property(name, serviceInterface, 'NRestarts') : 0,
+        isService ? time(serviceInterface, 'ExecMainStart') : null,
         time(unitInterface, 'ActiveEnter'),
         time(unitInterface, 'ActiveExit'),
       ]);
