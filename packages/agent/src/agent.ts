@@ -27,6 +27,7 @@ import {
 } from './act/pass-inputs.ts';
 import type { PassInputs } from './act/pass-inputs.ts';
 import { TaskPlanner } from './act/task-planner.ts';
+import { DependentTracker } from './checks/dependent-tracker.ts';
 import { UnitHealthMonitor } from './checks/unit-health.ts';
 import type { UpHistoryOptions } from './checks/up-history.ts';
 import { AgentRestartPolicy } from './decide/healing.ts';
@@ -135,6 +136,7 @@ export class Agent {
   #files: Map<string, string> = new Map();
   #filesReadAt = -Infinity;
   readonly #healing: AgentRestartPolicy;
+  readonly #dependents: DependentTracker;
   readonly #comparison: UnitFileComparer;
   readonly #planner: TaskPlanner;
   readonly #fileChanges = new FileChangeAdapter();
@@ -195,6 +197,7 @@ export class Agent {
     this.#states = new UnitStateTracker(options, this.#health);
     this.#publisher = new UnitStatePublisher(options, this.#states, this.#health);
     this.#healing = new AgentRestartPolicy(log);
+    this.#dependents = new DependentTracker(options);
     this.#comparison = new UnitFileComparer(log);
     this.#planner = new TaskPlanner(this.#applier, this.#comparison);
     this.#fence = new SelfFencing(options);
@@ -360,6 +363,8 @@ export class Agent {
     const inputs = this.#inputs.read(snapshot, loaded, checkpoints, this.#files);
     this.#applier.keepOnly(this.#inputs);
     await this.#healing.read(inputs, source.reader);
+    const events = { loaded, ended, awaited: this.#jobs.awaited, checkpoints };
+    if (snapshot.isUpgraded) await this.#dependents.observe(inputs, source.reader, events);
     const texts = source.isLeaseValid() ? (keptFiles?.addTo(source.reader) ?? source.reader) : null;
     if (texts !== null) await this.#comparison.read(inputs, texts);
     return { passInputs, loaded, ended, inputs, texts, isBusy: this.#inputs.hasNewAssignments };
@@ -406,8 +411,8 @@ export class Agent {
     }
     const timers = isOnHold ? [] : timerSettingsOf(present);
     if (timers.length > 0) await systemd.configureTimers(timers);
-    const mustStayUp = this.#healing.rule(present);
-    const all = { ...facts, bootId, mustStayUp, acceptedAt, isOnHold };
+    const rules = this.#dependents.rules(present, checkpoints, this.#healing.rule(present));
+    const all = { ...facts, ...rules, bootId, acceptedAt, isOnHold };
     const tasks = this.#planner.tasks(present, all, source.plan);
     return { snapshot: latest, inputs: present, facts: all, tasks };
   }

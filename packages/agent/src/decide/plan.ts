@@ -17,7 +17,8 @@
  *
  * Only two things are repaired without a new assignment. A unit file that is missing or differs is
  * written again. A launched unit that is down is started again if it has `Restart=always`
- * (`healing.ts`), or if it was stopped because the machine had lost its lease.
+ * (`healing.ts`), if it went down with another unit (`dependents.ts`), or if it was stopped because
+ * the machine had lost its lease.
  *
  * A job takes the checkpoint through two steps. `act/applier.ts` first saves it with the job as
  * `pending`, and then asks systemd. Once systemd has accepted the job, it saves a checkpoint that
@@ -32,7 +33,7 @@
  * - No start or restart is requested before its checkpoint is saved, or a crash could repeat one
  *   that has worked. A stop goes ahead without that, because it may be what frees a full /run.
  * - Without a valid lease, the assignment may have been withdrawn long ago. The agent then only
- *   finishes stops and restarts that have begun, and starts units with `Restart=always` that have gone down. It
+ *   finishes stops and restarts that have begun, and starts units that have gone down, as above. It
  *   never starts one with `OnPartition=stop`, or a timer that can fail over.
  * - Nothing is started while the machine shuts down.
  * - During the hold after a restore, no unit gets a task. Nor does a kept one later (`kept.ts`).
@@ -49,6 +50,7 @@ import {
   isUnitStopping,
   isRunningOrChanging,
 } from './predicates.ts';
+import { requestForHealing } from './healing.ts';
 import { resumeOldFile } from './hold-back.ts';
 import { fencingEpochOf, planAdoptionAfterRestore } from './kept.ts';
 import { requestForLoaded } from './loaded-units.ts';
@@ -234,15 +236,7 @@ function requestForLaunched(
     return request('start', 'start requested while it was down');
   if (wasReassigned(checkpoint, assignment) && !isRunning)
     return request('start', 'launched here again');
-  const isDown = loaded === null || loaded.activeState === 'inactive';
-  if (!isRunningOrChanging(loaded) && loaded?.job == null && facts.fenced.has(input.unit)) {
-    const reason = 'the lease is back, and the unit was stopped because it was lost';
-    return { ...request('start', reason), isHealing: true };
-  }
-  if (isDown && loaded?.job == null && facts.mustStayUp(input.unit, assignment.hash)) {
-    return { ...request('start', 'found inactive though Restart=always'), isHealing: true };
-  }
-  return noJob;
+  return requestForHealing(input, assignment, facts);
 }
 
 function requestAfterRestart(
