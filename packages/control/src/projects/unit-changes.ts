@@ -19,7 +19,8 @@ import type { UnitFile } from '@muster/core/unit-file/parser';
 import { templateOf } from '@muster/core/unit-file/unit-name';
 import type { PlannedUnitChangeBody } from '@muster/protocol/bodies';
 import type { RevisionDraft } from './draft.ts';
-import { unappliedQuadletWarnings, withRestartedDependents } from './restart-effects.ts';
+import { unappliedQuadletWarnings } from './restart-effects.ts';
+import { withStoppedDependents } from './stopped-dependents.ts';
 import { unitCredentialWarnings } from '../credentials/credential-uses.ts';
 
 const nothing = {
@@ -62,7 +63,7 @@ export function describeUnitChanges(draft: RevisionDraft): PlannedUnitChangeBody
     else if (byHand !== null) changes.set(unit, { ...common, action: 'keep', byHand });
   }
   const noted = withOnceNotes(draft, [...changes.values()]);
-  return withRestartedDependents(snapshot, noted).sort((a, b) => (a.unit < b.unit ? -1 : 1));
+  return withStoppedDependents(snapshot, noted).sort((a, b) => (a.unit < b.unit ? -1 : 1));
 }
 
 /** Hashes the actions of a plan, so that an apply can detect a change. Placement is left out. */

@@ -63,6 +63,7 @@ export function readStopLinks(name: string, text: string): StopLinks {
 export class StopGraph {
   readonly #links: ReadonlyMap<string, StopLinks>;
   readonly #edges = new Map<string, { relation: Relation; other: string }[]>();
+  readonly #followers = new Map<string, { relation: Relation; unit: string }[]>();
 
   constructor(links: ReadonlyMap<string, StopLinks>) {
     this.#links = links;
@@ -70,9 +71,24 @@ export class StopGraph {
     for (const [unit, { aliases }] of links) for (const alias of aliases) units.set(alias, unit);
     const resolve = (name: string): string => units.get(name) ?? name;
     for (const { edges } of links.values()) {
-      for (const [unit, relation, other] of edges)
-        this.#edges.getOrInsert(resolve(unit), []).push({ relation, other: resolve(other) });
+      for (const [from, relation, to] of edges) {
+        const [unit, other] = [resolve(from), resolve(to)];
+        this.#edges.getOrInsert(unit, []).push({ relation, other });
+        this.#followers.getOrInsert(other, []).push({ relation, unit });
+      }
     }
+  }
+
+  /** Returns the unit and all that go down when it is stopped or restarted. */
+  stoppedWith(first: string, isRestart: boolean): Set<string> {
+    const units = new Set([first]);
+    for (const name of units) {
+      for (const { relation, unit } of this.#followers.get(name) ?? []) {
+        const makesWay = relation === 'socket' && isRestart && name === first;
+        if (relation === 'needs' || relation === 'follows' || makesWay) units.add(unit);
+      }
+    }
+    return units;
   }
 
   /** Returns the units that bear directly on a unit in one of these ways. */
