@@ -64,6 +64,11 @@ export interface Assignment {
    * unit has it only from a rolling update, and is then restarted for its new file and watched.
    */
   readonly wasUp?: true;
+  /**
+   * The file replaces another one on this machine, and not as a rollback. The agent refuses it if a
+   * drop-in of the host would defeat the change.
+   */
+  readonly isUpdate?: true;
   /** A deploy brings this container, so the agent refuses it if it would lose data at each stop. */
   readonly volumeCheck?: VolumeCheck;
   /**

@@ -12,6 +12,7 @@ import type {
   BackupFault,
   ExistingDiskImage,
   LowDataDisk,
+  OverridingDropIn,
   Machine,
   OperatorMetadata,
 } from '@muster/core/model/machine';
@@ -138,6 +139,7 @@ export function encodeAssignment(a: Omit<Assignment, 'modRevision'>, nonce: stri
     isLeaving,
     isPaused: a.isPaused,
     wasUp: a.wasUp,
+    isUpdate: a.isUpdate,
     volumeCheck: a.volumeCheck,
     stamp: a.stamp,
     catchUp: a.catchUp,
@@ -175,7 +177,7 @@ export function parseAssignment(
       ...(credentialRevision === undefined ? {} : { credentialRevision }),
       // An unknown value from a later version is treated as absent.
       ...(f.optionalText('onPartition') === 'stop' ? { onPartition: 'stop' } : {}),
-      ...f.marks('isLeaving', 'isPaused', 'needsLease'),
+      ...f.marks('isLeaving', 'isPaused', 'needsLease', 'isUpdate'),
       ...f.optionalTexts('restartOf'),
       ...f.optionalCounts('stamp'),
       ...f.optionalPart('catchUp', (part) => ({
@@ -293,6 +295,9 @@ const machineFields: field.FieldReaderTable<Omit<Machine, 'id' | 'modRevision'>>
   largestDiskPart: field.optional(field.text),
   lowDataDisks: field.optional(
     field.objects<LowDataDisk>({ path: field.text, lacks: field.text, units: field.texts }),
+  ),
+  overridingDropIns: field.optional(
+    field.objects<OverridingDropIn>({ unit: field.text, path: field.text, settings: field.texts }),
   ),
   backupFaults: field.optional(
     field.objects<BackupFault>({
