@@ -30,6 +30,7 @@ import { copyKey } from '../hosts/copy-key.ts';
 import { newFailoverHistory } from './failover-history.ts';
 import { decideJobRuns, isSameJobRun } from './runs.ts';
 import { timerFieldsFor } from './timer-fields.ts';
+import { withUpdateMark } from './update-mark.ts';
 import { withVolumeCheck } from './volume-check.ts';
 import { latestCredentialRevision } from '../model/credential-index.ts';
 import { stickyPinOf } from '../constraints/sticky.ts';
@@ -71,6 +72,7 @@ export function addPlacementChange(plan: PlanState, name: string, wanted: Desire
     .map((next) =>
       wanted.has(next.machine) && wasUp(plan, next) ? { ...next, wasUp: true as const } : next,
     )
+    .map((next) => withUpdateMark(snapshot, next))
     .map((next) => withBundleMark(snapshot, withVolumeCheck(plan, next)));
   const removed = unwanted.filter((stored) => !leaving.includes(stored));
   const withdraw = removed.map((stored) => {
