@@ -26,6 +26,7 @@ import { openSystemd } from '@muster/systemd/manager/manager';
 import { Podman } from '@muster/systemd/podman/podman';
 import { OutageLog } from '@muster/telemetry/outage-log';
 import { createOsUpdates } from '@muster/updates/create-updates';
+import { readHostDropIns } from '@muster/systemd/files/host-drop-ins';
 import type { ApiComponents } from './create-api.ts';
 import type { OfflineStartComponent } from './create-offline-start.ts';
 import type { DaemonContext } from './daemon-context.ts';
@@ -106,6 +107,7 @@ function assembleAgent(
     emptyStarts: config.agent.manager === 'system' ? emptyStarts : undefined,
     readSnapshots: (timer) => readOwnSnapshots(context, timer),
     hostClash: createConfinementCheck(context, isolation),
+    hostDropIns: config.agent.manager === 'system' ? readHostDropIns : undefined,
     firewall: firewall ?? undefined,
     tunnel: tunnel ?? undefined,
     prober: pauseAwareProber(prober, clock),

@@ -18,6 +18,7 @@ import { fallbackAddress, watchForAddressLoss } from '@muster/membership/address
 import { watchClockSkew } from './presence/clock-watch.ts';
 import { watchDataDisks } from './presence/data-disk-watch.ts';
 import { hasLessFreeSpace, watchDiskWritable } from './presence/disk-watch.ts';
+import { watchHostDropIns } from './presence/drop-in-watch.ts';
 import { watchSystemChanges } from './presence/facts-watch.ts';
 import type { ApiComponents } from './create-api.ts';
 import type { DaemonApi } from './daemon-api.ts';
@@ -25,7 +26,7 @@ import type { DaemonContext } from './daemon-context.ts';
 
 interface WatchOptions extends Pick<ApiComponents, 'member' | 'health' | 'disk'> {
   readonly api: DaemonApi;
-  readonly agent: Pick<Agent, 'unitData'> | undefined;
+  readonly agent: Pick<Agent, 'unitData' | 'unitNames'> | undefined;
   readonly notes: Pick<MachineNoteKeeper, 'pins'> | null;
   readonly updateMachine: MachineRecordUpdater;
 }
@@ -71,7 +72,7 @@ export async function watchMachineProblems(
   ];
   if (running.config.agent.manager === 'system') {
     watches.push(watchUfw({ clock, log, onChange: updateMachine }, signal));
-    watches.push(...watchUnitData(context, options, signal));
+    watches.push(...watchUnits(context, options, signal));
   }
   const { membership } = running.config;
   if (membership !== undefined && membership.address !== null) {
@@ -93,8 +94,8 @@ export async function watchMachineProblems(
   await Promise.race([...watches, untilAborted(signal)]);
 }
 
-/** Supervises the backups of this machine's units, and reports the copies of their data. */
-function watchUnitData(
+/** Supervises the backups of this machine's units, and reports their data copies and drop-ins. */
+function watchUnits(
   { running, registry, clock, log }: DaemonContext,
   { agent, notes, updateMachine }: WatchOptions,
   signal: AbortSignal,
@@ -114,7 +115,13 @@ function watchUnitData(
     clock,
     log,
   });
-  return [backups.run(signal), copies.run(signal)];
+  const dropIns = {
+    clock,
+    units: () => agent?.unitNames() ?? [],
+    onChange: (overridingDropIns: MachineSelfReport['overridingDropIns']) =>
+      updateMachine({ overridingDropIns }),
+  };
+  return [backups.run(signal), copies.run(signal), watchHostDropIns(dropIns, signal)];
 }
 
 async function publishDiskUse(

@@ -95,7 +95,10 @@ export class PrerequisiteFetcher {
       }
       const isRunning = isRunningOrChanging(inputs.get(unit)?.loaded ?? null);
       const assignment = inputs.get(unit)?.assignment ?? null;
-      const needs = this.#needsOf(task, text, { isRunning, assignment });
+      const needs = [
+        ...this.#needsOfUpdate(task, text, inputs.get(unit)),
+        ...this.#needsOf(task, text, { isRunning, assignment }),
+      ];
       if (text === undefined && needs.length === 0) return task;
       const fileless =
         assignment !== null && mustWithholdUnitFile(assignment)
@@ -124,6 +127,16 @@ export class PrerequisiteFetcher {
         text === undefined
           ? startsWritten && provider.needForWritten?.(task)
           : provider.mayBeNeeded(text, task.unit) && provider.need(task, { text, ...how });
+      return provide ? { provider, provide } : [];
+    });
+  }
+
+  /** After a boot the machine has no earlier file, so the same assignment is no update then. */
+  #needsOfUpdate({ unit, write }: UnitTask, text?: string, input?: UnitInput): Need[] {
+    const before = input?.assignment?.isUpdate === true ? input.fileHash : null;
+    if (!before || write === null || text === undefined) return [];
+    return this.#providers.flatMap((provider) => {
+      const provide = provider.needForUpdate?.(unit, before, text);
       return provide ? { provider, provide } : [];
     });
   }

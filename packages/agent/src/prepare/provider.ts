@@ -13,6 +13,8 @@ export interface Provider {
   need(task: UnitTask, unit: UnitToPrepare): PreparationStep | null;
   /** Like `need`, for a start of the unit file that is on disk, whose stored text was not read. */
   needForWritten?(task: UnitTask): PreparationStep | null;
+  /** Like `need`, for an assignment with `isUpdate`. `before` is the hash of the file on disk. */
+  needForUpdate?(unit: string, before: string, text: string): PreparationStep | null;
   /** Set if the result can go stale. It is redone for each revision, and after later providers. */
   readonly expires?: true;
   /** A loop, run by the agent, that keeps the results current and removes unused ones. */

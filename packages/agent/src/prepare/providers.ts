@@ -7,6 +7,8 @@ import { credentialProvider } from './credentials.ts';
 import { EmptyStartGuard } from './empty-start-guard.ts';
 import type { EmptyStartOptions } from './empty-start-guard.ts';
 import { fileBundleProvider } from './files.ts';
+import { hostDropInProvider } from './host-drop-ins.ts';
+import type { HostDropInOptions } from './host-drop-ins.ts';
 import { imageProvider } from './images.ts';
 import { mountProvider } from './mounts.ts';
 import type { MountWaitOptions } from './mounts.ts';
@@ -21,7 +23,8 @@ import type { TunnelReadiness } from './tunnel.ts';
 import { backupFilesProvider, diskImageProvider } from './unit-data.ts';
 import type { UnitDataHost } from './unit-data.ts';
 
-export interface ProviderOptions extends BundleMountOptions {
+export interface ProviderOptions
+  extends BundleMountOptions, Pick<HostDropInOptions, 'hostDropIns'> {
   readonly clock: Clock;
   /** Checks a confined unit against the host. Without it, only the unit's text is checked. */
   readonly hostClash?: ConfinedHostClashCheck | undefined;
@@ -41,12 +44,17 @@ export interface ProviderOptions extends BundleMountOptions {
 
 /** Lists the providers in the order in which they work. A pull may need a credential, or files. */
 export function createProviders(
-  options: ProviderOptions & ProxyProviderOptions & TimerStampOptions & MountWaitOptions,
+  options: ProviderOptions &
+    ProxyProviderOptions &
+    TimerStampOptions &
+    MountWaitOptions &
+    HostDropInOptions,
 ): readonly Provider[] {
   const { credentials, containers, dataHost } = options;
   return [
     options.tunnel && tunnelProvider(options.tunnel),
     confinementCheckProvider(options.hostClash),
+    hostDropInProvider(options),
     mountProvider(options),
     credentials && credentialProvider(credentials),
     options.emptyStarts && new EmptyStartGuard(options.emptyStarts),

@@ -54,3 +54,20 @@ export const findOldDatabases: ProblemFinder = ({ snapshot }) =>
       };
     }),
   );
+
+export const findOverridingDropIns: ProblemFinder = ({ snapshot }) =>
+  [...snapshot.machines.values()].flatMap(({ id, overridingDropIns = [] }) =>
+    [...Map.groupBy(overridingDropIns, ({ path }) => path)].map(([path, group]) => {
+      const units = group.map(({ unit }) => unit);
+      const settings = [...new Set(group.flatMap((each) => each.settings))];
+      return {
+        subject: `${id} ${path}`,
+        title: `A drop-in on ${id} overrides ${shortList(units, 2)}`,
+        why: `${path} sets ${shortList(settings)}, so the unit file's value does not count there.`,
+        remedy:
+          'Put what should stay into the unit file. Then delete the drop-in, run "systemctl daemon-reload" there, and restart the unit.',
+        units,
+        machines: [id],
+      };
+    }),
+  );

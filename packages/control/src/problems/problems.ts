@@ -31,7 +31,7 @@ import { findLostBundles, findUnderReplicatedBundles } from './file-problems.ts'
 import { markConsequences } from './consequences.ts';
 import { findHangingTimerJobs } from './hanging-jobs.ts';
 import { findMissedTimerRuns } from './missed-runs.ts';
-import { findOldDatabases, findOtherRebooters } from './host-problems.ts';
+import { findOldDatabases, findOtherRebooters, findOverridingDropIns } from './host-problems.ts';
 import {
   findAbsentMachines,
   findEngagedBrake,
@@ -237,6 +237,7 @@ const finders: Readonly<Record<ClusterProblemCode, ProblemFinder>> = {
     return { title: 'Notifications are not delivered', ...notified.failure, remedy };
   },
   'maintenance-waits': findStuckEtcdMaintenance,
+  'unit-overridden': findOverridingDropIns,
   'disk-image-mismatch': findMismatchedDiskImages,
   'volume-not-kept': findUnkeptVolumes,
   'images-differ': findDifferingImages,

@@ -82,6 +82,7 @@ export const clusterProblemCodes = [
   'backup-storage-failing',
   'notify-failing',
   'maintenance-waits',
+  'unit-overridden',
   'disk-image-mismatch',
   'volume-not-kept',
   'images-differ',

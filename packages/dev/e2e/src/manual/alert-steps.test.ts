@@ -353,6 +353,9 @@ const problemCases: Readonly<Record<string, Change>> = {
   'updates-no-room': updates({}, { isDiskFull: true }),
   'apt-failing': updates({}, { failingSince: 0 }),
   'unattended-upgrades': updates({}, { isUnattended: true }),
+  'unit-overridden': machine({
+    overridingDropIns: [{ unit: db, path: '/etc/systemd/system/a.conf', settings: ['Nice='] }],
+  }),
   'other-rebooter': machine({ system: { otherRebooters: ['zincati.service'] } }),
   'database-unsupported': machine({
     system: { oldDatabases: [{ unit: db, version: 15, current: 17 }] },
