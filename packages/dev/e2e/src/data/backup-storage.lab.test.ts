@@ -46,7 +46,7 @@ beforeAll(async () => {
   sftp = await StorageServer.start(lab, 'sftp');
   // With its low priority, the job would wait for all other tests on this computer.
   await putFiles(lab, 2, {
-    '/etc/systemd/system/db-backup.service.d/nice.conf': '[Service]\nNice=0\n',
+    '/etc/systemd/system/service.d/nice.conf': '[Service]\nNice=0\n',
   });
   await putFiles(lab, 1, {
     '/srv/shop/muster.yaml': 'project: shop\n',
