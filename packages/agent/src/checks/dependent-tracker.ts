@@ -69,7 +69,7 @@ export class DependentTracker {
       const { unit, loaded } = input;
       const note = checkpoints.noteOf(unit);
       let marks: Marks = {};
-      if (isKeptUp(input) && isUpOrStarting(loaded)) {
+      if (isKeptUp(input) && (isUpOrStarting(loaded) || loaded?.job === 'restart')) {
         this.#lastUp.set(unit, now);
         if (canBeTakenDown(unit, machine)) marks = { upSince: note.upSince ?? now.at };
       } else if (isKeptUp(input)) {
@@ -129,11 +129,10 @@ export class DependentTracker {
     if ((upSince === undefined && result === undefined) || !hasRelations(unit, machine)) return {};
     const seen = upSince === undefined ? this.#latest : this.#lastUp.get(unit);
     const at = seen?.at ?? Math.max(upSince ?? 0, note.active?.since ?? 0);
-    const origins = findStopOrigins(unit, machine, {
-      before: seen?.listed ?? null,
-      started: await this.#startedSince(at, unit, machine),
-      requested: new Set([...events.awaited.keys(), ...events.ended.map((end) => end.unit)]),
-    });
+    const requested = new Set([...events.awaited.keys(), ...events.ended.map((end) => end.unit)]);
+    const find = (started: ReadonlySet<string>) =>
+      findStopOrigins(unit, machine, { before: seen?.listed ?? null, started, requested });
+    const origins = find(new Set()) ?? find(await this.#startedSince(at, unit, machine));
     if (origins === null) return isRunningOrChanging(loaded) ? { upSince } : {};
     return { takenDown: mark(origins.filter((origin) => !isDispensable(origin, unit, machine))) };
   }

@@ -138,8 +138,10 @@ function obstacleOf(
   if (checkpoint == null) return hasFailed || isOrigin ? 'down' : null;
   const { desiredState, jobResult, restarts, answers } = checkpoint;
   const isDone = graph.isJob(name) && !hasFailed;
-  if (desiredState === 'launched')
-    return isDone || jobResult === skippedStartResult ? null : 'down';
+  if (desiredState === 'launched') {
+    const hasSucceeded = isDone && (jobResult ?? 'done') === 'done';
+    return hasSucceeded || jobResult === skippedStartResult ? null : 'down';
+  }
   // Nobody else starts a unit that is only loaded, so each new version of a failed one gets a try.
   const isNewer = answers > revision;
   if (isNewer && restarts > 0 && jobResult === 'done') return 'held';
