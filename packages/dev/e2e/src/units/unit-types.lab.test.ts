@@ -190,6 +190,28 @@ test('stopping a slice stops its units, and they stay down in spite of Restart=a
   expect(await leftOn(machine, 'type.slice')).toBe('');
 });
 
+test('a unit returns after a stop of its dependency that is too short to be seen', async () => {
+  await cluster.launch([
+    { name: 'base.service', file: running },
+    {
+      name: 'above.service',
+      file: `${running}[Unit]\nRequires=base.service\nAfter=base.service\n${beside('base.service')}`,
+    },
+  ]);
+  const machine = await placeOf('above.service');
+  await untilAgentsChecked();
+  await cluster.lab.sh(machine, 'systemctl stop base.service; systemctl start base.service');
+  await waitFor(
+    'above.service to run',
+    async () => {
+      const saw = await systemdSays(machine, 'above.service');
+      return saw === 'active/running' ? { done: true, value: saw } : { done: false, saw };
+    },
+    30_000,
+  );
+  await cluster.destroy(['above.service', 'base.service']);
+});
+
 test.each(['type.device', 'type.scope', 'type.snapshot', 'type.busname'])(
   '%s is rejected, and nothing is stored',
   async (unit) => {
