@@ -44,7 +44,7 @@ export class MemoryMachine {
   /** As in `MusterdParts`, from the next start of musterd on. */
   planChecked: MusterdParts['planChecked'];
   /** As in `MusterdParts`, from the next start of musterd on. */
-  overrides: Pick<MusterdParts, 'scheduler' | 'facts' | 'alterCampaign'> = {};
+  overrides: Pick<MusterdParts, 'scheduler' | 'facts' | 'alterCampaign' | 'hostDropIns'> = {};
   /** That of the latest musterd. */
   agent: Agent | undefined;
   readonly credentials = new MemoryCredentialFiles();

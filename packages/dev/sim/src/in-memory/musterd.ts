@@ -1,5 +1,6 @@
 import { AddressRecordWatcher } from '@muster/agent/act/own-addresses';
 import { Agent } from '@muster/agent/agent';
+import type { AgentOptions } from '@muster/agent/agent';
 import { CredentialInstaller } from '@muster/agent/credentials/credential-controller';
 import { credentialFetcherForEtcd } from '@muster/agent/credentials/local-credentials';
 import type { CredentialDiskStore } from '@muster/agent/credentials/local-credentials';
@@ -50,6 +51,7 @@ export interface MusterdParts {
   readonly bundles?: BundleProvider | undefined;
   readonly proxy?: ProxyConfigUpdater;
   readonly unitHost?: BundleMountHost | undefined;
+  readonly hostDropIns?: AgentOptions['hostDropIns'];
   /** Absent: units start without credentials. */
   readonly credentialFiles?: CredentialDiskStore;
   readonly checkpoints: CheckpointStore;
@@ -121,6 +123,7 @@ export async function runMusterd(
     proxy: parts.proxy,
     bundles: parts.bundles,
     unitHost: parts.unitHost,
+    hostDropIns: parts.hostDropIns,
     credentials: credentialsOf(parts, keptFiles),
     keptFiles,
     addresses: new AddressRecordWatcher(parts.machine.id, registry.addresses, clock),
