@@ -100,8 +100,12 @@ export class DependentTracker {
     };
     return {
       mustStayUp: (unit, hash) => restartsAlways(unit, hash) && obstacleOf(unit) !== 'held',
-      recoveryOf: (unit) =>
-        this.#links.has(unit) && obstacleOf(unit) === null ? takenDown(unit) : undefined,
+      recoveryOf: ({ unit, assignment }) => {
+        const note = takenDown(unit);
+        if (note === undefined || !this.#links.has(unit) || obstacleOf(unit) !== null) return null;
+        // Starts with `Once=yes` have no backoff, so each change on the machine gives only one try.
+        return assignment?.run === undefined || latestAnswer(all) > note.revision ? note : null;
+      },
     };
   }
 
@@ -114,10 +118,10 @@ export class DependentTracker {
   ): Promise<Marks> {
     const note = events.checkpoints.noteOf(unit);
     const { upSince, takenDown } = note;
-    const mark = (by: readonly string[]): TakenDown => {
-      const answers = machine.inputs.values().map((input) => input.checkpoint?.answers ?? 0);
-      return { by, revision: Math.max(...answers) };
-    };
+    const mark = (by: readonly string[]) => ({
+      by,
+      revision: latestAnswer(machine.inputs.values()),
+    });
     if (result === 'dependency') return { takenDown: { ...mark([]), isRetry: true } };
     const hasFailed = result === 'done' ? loaded?.activeState === 'failed' : result !== 'canceled';
     if (result !== undefined && hasFailed) return {};
@@ -176,8 +180,12 @@ export class DependentTracker {
   }
 }
 
+function latestAnswer(inputs: Iterable<UnitInput>): number {
+  return Math.max(...Array.from(inputs, ({ checkpoint }) => checkpoint?.answers ?? 0));
+}
+
 function isKeptUp({ assignment, checkpoint }: UnitInput): boolean {
-  if (assignment === null || checkpoint === null || assignment.run !== undefined) return false;
+  if (assignment === null || checkpoint === null) return false;
   return assignment.desiredState === 'launched' && isHolder(assignment);
 }
 

@@ -11,16 +11,17 @@ import type { MachineFacts, UnitFileReader, UnitInput } from './unit-task.ts';
 
 /** Chooses the job for a launched unit whose assignment has been carried out. */
 export function requestForHealing(
-  { unit, loaded }: UnitInput,
+  input: UnitInput,
   { hash }: Assignment,
   facts: MachineFacts,
 ): RunRequest {
+  const { unit, loaded } = input;
   if (isRunningOrChanging(loaded) || loaded?.job != null) return noJob;
   const start = (reason: string, isHealing = true) => ({ ...request('start', reason), isHealing });
   if (facts.fenced.has(unit))
     return start('the lease is back, and the unit was stopped because it was lost');
-  const recovery = facts.recoveryOf?.(unit);
-  if (recovery !== undefined) {
+  const recovery = facts.recoveryOf?.(input);
+  if (recovery != null) {
     // An ordinary start has no backoff and does not count as flapping, but it needs the lease.
     const isHealing = recovery.isRetry === true || !facts.isLeaseValid;
     return start('it went down with another unit', isHealing);

@@ -66,7 +66,7 @@ function nextStage(
 export function systemdJobForOnceUnit(
   input: UnitInput,
   assignment: Assignment,
-  { bootId, fenced }: MachineFacts,
+  { bootId, fenced, recoveryOf }: MachineFacts,
 ): JobType | null {
   const { checkpoint, loaded } = input;
   const stage = stageOf(input);
@@ -89,7 +89,8 @@ export function systemdJobForOnceUnit(
     checkpoint.restarts < assignment.restarts ||
     isStartRequested(assignment, checkpoint);
   if (isAskedAgain) return 'start';
-  return isDown && loaded?.job == null && fenced.has(input.unit) ? 'start' : null;
+  if (!isDown || loaded?.job != null) return null;
+  return fenced.has(input.unit) || recoveryOf?.(input) != null ? 'start' : null;
 }
 
 /**

@@ -50,7 +50,7 @@ export interface MachineFacts {
   /** Returns whether a launched unit must be started whenever it is down. See `AgentRestartPolicy`. */
   readonly mustStayUp: (unit: string, hash: string) => boolean;
   /** Returns the note of a unit that went down with another one, once it may start again. */
-  readonly recoveryOf?: (unit: string) => TakenDown | undefined;
+  readonly recoveryOf?: (input: UnitInput) => TakenDown | null;
 }
 
 /** The next step of one unit. */

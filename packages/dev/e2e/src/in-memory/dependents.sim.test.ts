@@ -139,6 +139,16 @@ test.each(['launched', 'loaded'] as const)(
   },
 );
 
+test('a job with Once=yes that has failed for a dependency runs once after its fix', async () => {
+  await cluster.write('db.service', broken);
+  await cluster.write('job.service', `${job}${needsDb}[X-Fleet]\nOnce=yes\n`);
+  await cluster.clock.advance(60_000);
+  await cluster.write('db.service', sleeper);
+  await cluster.clock.advance(60_000);
+  expect(startsOf('job.service')).toBe(2);
+  expect(await cluster.states('job.service')).toMatchObject([{ mark: { stage: 'succeeded' } }]);
+});
+
 test('a finished job is not repeated', async () => {
   await cluster.write('db.service', sleeper);
   await cluster.write('job.service', job + needsDb);
