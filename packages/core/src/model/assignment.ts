@@ -69,6 +69,11 @@ export interface Assignment {
    * drop-in of the host would defeat the change.
    */
   readonly isUpdate?: true;
+  /**
+   * A project's revision has changed the unit from launched to loaded. Unlike after `musterctl stop`,
+   * the units that go down with it start again, and may pull it in as they would at a boot.
+   */
+  readonly isDisabled?: true;
   /** A deploy brings this container, so the agent refuses it if it would lose data at each stop. */
   readonly volumeCheck?: VolumeCheck;
   /**

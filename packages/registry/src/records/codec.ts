@@ -140,6 +140,7 @@ export function encodeAssignment(a: Omit<Assignment, 'modRevision'>, nonce: stri
     isPaused: a.isPaused,
     wasUp: a.wasUp,
     isUpdate: a.isUpdate,
+    isDisabled: a.isDisabled,
     volumeCheck: a.volumeCheck,
     stamp: a.stamp,
     catchUp: a.catchUp,
@@ -177,7 +178,7 @@ export function parseAssignment(
       ...(credentialRevision === undefined ? {} : { credentialRevision }),
       // An unknown value from a later version is treated as absent.
       ...(f.optionalText('onPartition') === 'stop' ? { onPartition: 'stop' } : {}),
-      ...f.marks('isLeaving', 'isPaused', 'needsLease', 'isUpdate'),
+      ...f.marks('isLeaving', 'isPaused', 'needsLease', 'isUpdate', 'isDisabled'),
       ...f.optionalTexts('restartOf'),
       ...f.optionalCounts('stamp'),
       ...f.optionalPart('catchUp', (part) => ({

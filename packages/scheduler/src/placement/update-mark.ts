@@ -1,26 +1,26 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { Assignment } from '@muster/core/model/assignment';
 import { isUpgraded } from '@muster/core/model/releases';
-import type { Unit } from '@muster/core/model/unit';
 import { currentProjectRevision } from '@muster/core/projects/pending-writes';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
 
 type Next = Omit<Assignment, 'modRevision'>;
 
-/** Sets `Assignment.isUpdate`. A later assignment with the same file keeps it. */
+/** Sets `Assignment.isUpdate`, which later ones with the same file keep, and `isDisabled`. */
 export function withUpdateMark(snapshot: ClusterSnapshot, next: Next): Next {
   const stored = snapshot.assignments.get(next.unit)?.get(next.machine);
   const unit = snapshot.units.get(next.unit);
-  if (stored === undefined || unit?.hash !== next.hash || !isUpgraded(snapshot)) return next;
-  const isNew = stored.hash !== next.hash && stored.role === 'holder';
-  const isUpdate = isNew ? !isRollback(snapshot, unit) : stored.isUpdate;
-  return isUpdate === true ? { ...next, isUpdate } : next;
-}
-
-function isRollback(snapshot: ClusterSnapshot, { name, hash, project: owner }: Unit): boolean {
-  if (snapshot.changes.get(templateOrName(name))?.lastHealthy.get(name) === hash) return true;
-  const project = snapshot.projects.get(owner?.name ?? '');
+  if (stored === undefined || unit === undefined || !isUpgraded(snapshot)) return next;
+  const project = snapshot.projects.get(unit.project?.name ?? '');
+  const revision = project && currentProjectRevision(snapshot, project);
   // `rollout retry` restores a revision too, but one that was never completed.
-  const restored = project && currentProjectRevision(snapshot, project)?.restores;
-  return restored !== undefined && project?.done.includes(restored) === true;
+  const isUndo = project?.done.includes(revision?.restores ?? 0) === true;
+  const lastHealthy = snapshot.changes.get(templateOrName(unit.name))?.lastHealthy.get(unit.name);
+  const isForward = next.hash === unit.hash && next.hash !== lastHealthy && !isUndo;
+  const isUpdate =
+    stored.hash === next.hash ? stored.isUpdate : isForward && stored.role === 'holder';
+  const isStopped = stored.desiredState === 'launched' && unit.desiredState === 'loaded';
+  const isDisabled = isStopped && isDeepStrictEqual(unit.origin, revision?.origin);
+  return { ...next, ...(isUpdate && { isUpdate }), ...(isDisabled && { isDisabled }) };
 }
