@@ -6,7 +6,6 @@
 import type { TakenDown } from '@muster/core/interfaces/local-state';
 import { skippedStartResult } from '@muster/core/interfaces/systemd';
 import type { LoadedUnit } from '@muster/core/interfaces/systemd';
-import { isAutoRestartSubState } from '@muster/core/model/unit-state';
 import type { StopGraph } from '@muster/core/unit-facts/stop-graph';
 import { isRunningOrChanging } from './predicates.ts';
 import type { UnitInput } from './unit-task.ts';
@@ -43,7 +42,7 @@ export function possibleCauses(unit: string, graph: StopGraph): Set<string> {
 }
 
 /**
- * Returns the units at which the stop of a unit began, which are none for a conflict. Returns null
+ * Returns the units at which the stop of a unit began, and for which it has to wait. Returns null
  * if the unit has ended by itself, or a person has stopped it.
  */
 export function findStopOrigins(
@@ -55,40 +54,40 @@ export function findStopOrigins(
   const isChanged = (name: string) => events.requested.has(name) || hasWorkLeft(inputs.get(name));
   const hasRun = (name: string) =>
     isBusy(listed.get(name)) || events.started.has(name) || events.requested.has(name);
+  const hasFailed = (name: string) => listed.get(name)?.activeState === 'failed';
   const fallen = new Set([unit]);
   const origins = new Set<string>();
   let hasConflict = false;
   for (const name of fallen) {
     const causes = graph
       .related(name, 'needs', 'follows')
-      .filter((other) => hasGoneDown(other, machine, events));
+      .filter((other) => hasGoneDown(other, machine, events, hasFailed(name)));
     const isDisplaced = graph.related(name, 'conflicts').some(hasRun);
     hasConflict ||= isDisplaced;
     for (const cause of causes) fallen.add(cause);
     for (const socket of graph.related(name, 'socket').filter(isChanged)) origins.add(socket);
     // In a cycle, as of a target and its parts, only a job or a failure shows where the stop began.
     const isFirst = causes.length === 0 && !isDisplaced;
-    if (isFirst || isChanged(name) || listed.get(name)?.activeState === 'failed') origins.add(name);
+    if (isFirst || isChanged(name) || hasFailed(name)) origins.add(name);
   }
   origins.delete(unit);
-  return origins.size > 0 || hasConflict ? [...origins] : null;
+  if (origins.size === 0 && !hasConflict) return null;
+  const isDisabled = (name: string) => inputs.get(name)?.assignment?.isDisabled === true;
+  return [...origins].filter((name) => !(isDisabled(name) && isChanged(name)));
 }
 
+/** @param hasFailed - the dependent unit has failed, which a dependency that starts does not explain */
 function hasGoneDown(
   name: string,
   { graph, inputs, listed }: RelatedUnits,
   { before, started }: EventsSinceUp,
+  hasFailed: boolean,
 ): boolean {
   const now = listed.get(name);
-  const wasActive =
-    before === null
-      ? now !== undefined || inputs.has(name)
-      : before.get(name)?.activeState === 'active';
-  const isDone = graph.isJob(name) && now?.activeState !== 'failed';
-  if (isDone) return false;
-  if (wasActive) return !isSteady(now) || started.has(name);
-  const hasGivenUp = !isUpOrStarting(now) || isAutoRestartSubState(now?.subState ?? '');
-  return hasGivenUp && isUpOrStarting(before?.get(name));
+  if (graph.isJob(name) && now?.activeState !== 'failed') return false;
+  if (isSteady(now) && !started.has(name)) return false;
+  if (before === null) return now !== undefined || inputs.has(name);
+  return hasFailed ? isSteady(before.get(name)) : isBusy(before.get(name));
 }
 
 /**

@@ -1,3 +1,4 @@
+import type { LoadedUnit } from '@muster/core/interfaces/systemd';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 import type { FakeSystemd } from '@muster/systemd/fake/fake';
 
@@ -165,4 +166,20 @@ test('a part of a target returns if the target is removed', async () => {
   await cluster.destroy('all.target');
   await cluster.clock.advance(5_000);
   expect([isUp('app.service'), startsOf('app.service')]).toEqual([true, 2]);
+});
+
+test('a unit returns whose queued start has failed while its dependency kept crashing', async () => {
+  await launchPair('[Unit]\nBindsTo=db.service\n');
+  const listUnits = systemd.listUnits.bind(systemd);
+  const show = async (states: Record<string, Partial<LoadedUnit>>): Promise<void> => {
+    systemd.listUnits = async () =>
+      (await listUnits()).map((unit) => ({ ...unit, ...states[unit.name] }));
+    await cluster.clock.advance(1_500);
+  };
+  const starting = { activeState: 'activating', subState: 'start', job: 'start' };
+  await show({ 'db.service': starting, 'app.service': { activeState: 'inactive', job: 'start' } });
+  systemd.stopByHost('app.service');
+  await show({ 'db.service': starting });
+  await show({});
+  expect(isUp('app.service')).toBe(true);
 });
