@@ -1,5 +1,5 @@
 import { shortList } from '@muster/core/text/first-few';
-import { defeatedSettings } from '@muster/core/unit-file/overrides';
+import { defeatedSettings } from '@muster/core/options/overrides';
 import { tryParseUnitFile } from '@muster/core/unit-file/parser';
 import type { UnitFile } from '@muster/core/unit-file/parser';
 import type { UnitFileReader } from '../decide/unit-task.ts';

@@ -2,7 +2,7 @@ import { existsSync, readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { OverridingDropIn } from '@muster/core/model/machine';
 import { succeeds, tryOrNull } from '@muster/core/runtime/errors';
-import { overriddenSettings } from '@muster/core/unit-file/overrides';
+import { overriddenSettings } from '@muster/core/options/overrides';
 import { optionsWithLineNumbers, tryParseUnitFile } from '@muster/core/unit-file/parser';
 import type { UnitFile, UnitOption } from '@muster/core/unit-file/parser';
 import { parseUnitName, templateOrName } from '@muster/core/unit-file/unit-name';

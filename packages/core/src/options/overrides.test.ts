@@ -1,5 +1,5 @@
 import { defeatedSettings } from './overrides.ts';
-import { parseUnitFile } from './parser.ts';
+import { parseUnitFile } from '../unit-file/parser.ts';
 
 const service = (lines: string) => parseUnitFile(`[Service]\n${lines}\n`);
 

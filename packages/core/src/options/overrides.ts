@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { splitArguments } from '../quadlet/images.ts';
-import type { UnitFile, UnitOption } from './parser.ts';
+import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 
 /** A further line of these options adds to the earlier ones. Only an empty one replaces them. */
 const listOption =
