@@ -1,3 +1,5 @@
+import type { Folder } from './machine.ts';
+
 /** A fact that only one of the two machines has. */
 export interface Difference {
   readonly only: 'after the boot' | 'with muster';
@@ -24,4 +26,24 @@ const allowances: readonly Allowance[] = [
 
 export function isAllowed({ only, fact }: Difference): boolean {
   return allowances.some((allowance) => allowance.only === only && allowance.fact.test(fact));
+}
+
+/**
+ * Returns the units that may stay active although a boot would not start them: they are only
+ * loaded, and an earlier version has pulled them in. systemd keeps such a unit too, unless it has
+ * `StopWhenUnneeded=yes`, and muster cannot tell it from one that somebody has started and still
+ * uses. The oracle stops these units by hand, and everything else has to be equal then.
+ * @param wasPulledIn - whether the version before this step may have started a unit
+ */
+export function allowedLeftovers(
+  differences: readonly Difference[],
+  folders: readonly Folder[],
+  wasPulledIn: (unit: string) => boolean,
+): string[] {
+  const isLoaded = (unit: string): boolean =>
+    folders.every(({ files }) => files['muster.yaml']?.includes(` ${unit}: loaded`));
+  return differences
+    .filter(({ only, fact }) => only === 'with muster' && fact.endsWith(' is active'))
+    .map(({ fact }) => fact.replace(' is active', ''))
+    .filter((unit) => isLoaded(unit) && wasPulledIn(unit));
 }

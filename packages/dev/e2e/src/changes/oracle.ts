@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { Cluster } from '@muster/lab/cluster';
 import { longLease, waitFor } from '@muster/lab/lab';
 import type { Lab, Ran } from '@muster/lab/lab';
-import { isAllowed } from './allowed.ts';
+import { allowedLeftovers, isAllowed } from './allowed.ts';
 import type { Difference } from './allowed.ts';
 import { factsAfterBoot, observe, prepareMachine } from './machine.ts';
 import type { Facts, Folder } from './machine.ts';
@@ -73,19 +73,28 @@ async function carryOut(step: Step, project: string, options: OracleOptions): Pr
   return await lab.musterctl(['apply', ...common, directory.path], 1, { dist });
 }
 
+function differencesOf(expected: Facts, found: Facts): Difference[] {
+  const lacking = (from: Facts, other: Facts, only: Difference['only']): Difference[] =>
+    from.filter((fact) => !other.includes(fact)).map((fact) => ({ only, fact }));
+  return [
+    ...lacking(expected, found, 'after the boot'),
+    ...lacking(found, expected, 'with muster'),
+  ].filter((difference) => !isAllowed(difference));
+}
+
 /** Returns the differences that remain when muster has had time to remove them. */
-async function lastingDifferences(lab: Lab, prefix: string, expected: Facts): Promise<string[]> {
+async function lastingDifferences(
+  lab: Lab,
+  prefix: string,
+  expected: Facts,
+  leftoversOf: (differences: readonly Difference[]) => string[],
+): Promise<string[]> {
   let lines = ['the machine could not be observed'];
   const probe = async () => {
-    const found = await observe(lab, prefix);
-    const lacking = (from: Facts, other: Facts, only: Difference['only']): Difference[] =>
-      from.filter((fact) => !other.includes(fact)).map((fact) => ({ only, fact }));
-    lines = [
-      ...lacking(expected, found, 'after the boot'),
-      ...lacking(found, expected, 'with muster'),
-    ]
-      .filter((difference) => !isAllowed(difference))
-      .map(({ only, fact }) => `only ${only}: ${fact}`);
+    const differences = differencesOf(expected, await observe(lab, prefix));
+    lines = differences.map(({ only, fact }) => `only ${only}: ${fact}`);
+    const leftovers = leftoversOf(differences);
+    if (leftovers.length > 0) await lab.sh(1, `systemctl stop ${leftovers.join(' ')}`);
     const done = lines.length === 0;
     return done ? { done, value: undefined } : { done, saw: '' };
   };
@@ -128,7 +137,11 @@ async function firstFailure(
     if (!isBad) completed = step.folder;
     const expected = references.get(completed);
     if (expected === undefined) throw new Error(`${title} has no reference for step ${index}`);
-    const differences = await lastingDifferences(options.lab, prefix, expected);
+    const wasPulledIn = (unit: string): boolean =>
+      isBad || (references.get(before) ?? []).includes(`${unit} is active`);
+    const differences = await lastingDifferences(options.lab, prefix, expected, (found) =>
+      allowedLeftovers(found, [before, completed], wasPulledIn),
+    );
     if (ran.status !== (isBad ? 1 : 0)) differences.unshift(`musterctl exited with ${ran.status}`);
     if (differences.length === 0) continue;
     return [
