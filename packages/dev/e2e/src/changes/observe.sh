@@ -41,14 +41,21 @@ trigger() {
   echo 'systemd still has jobs'
 }
 
+# The loop uses only builtins, because a folder may have many processes.
 print_processes() {
-  local unit pid words version
+  local unit pid words variables line
   while read -r unit pid; do
     ((pid > 0)) || continue
     mapfile -d '' words <"/proc/$pid/cmdline"
-    version=$(grep -z '^VERSION' "/proc/$pid/environ" | sort -z | tr '\0' ' ')
-    echo "$unit runs ${words[*]} with ${version}in $(readlink "/proc/$pid/cwd")"
-    echo "$unit is in the cgroup $(sed -n 's/^0:://p' "/proc/$pid/cgroup")"
+    mapfile -d '' variables <"/proc/$pid/environ"
+    for line in "${variables[@]}"; do
+      if [[ $line == VERSION=* ]]; then words+=("$line"); fi
+    done
+    cd -P "/proc/$pid/cwd" && echo "$unit runs ${words[*]} in $PWD"
+    cd / || return
+    while read -r line; do
+      if [[ $line == 0::* ]]; then echo "$unit is in the cgroup ${line#0::}"; fi
+    done <"/proc/$pid/cgroup"
   done < <(property MainPID "$prefix*.service")
 }
 
