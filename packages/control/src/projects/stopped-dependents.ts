@@ -1,5 +1,4 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
-import { isUpgraded } from '@muster/core/model/releases';
 import { isActive } from '@muster/core/status/activity';
 import { shortList } from '@muster/core/text/first-few';
 import { readStopLinks, StopGraph } from '@muster/core/unit-facts/stop-graph';
@@ -25,9 +24,7 @@ export function withStoppedDependents(
   );
   return changes.map((change) => {
     const { unit, isRestarted, warnings } = change;
-    // A slice or a target gets its new file without a stop.
-    const staysUp = isRestarted && isUpgraded(snapshot) && /\.(?:slice|target)$/.test(unit);
-    if (!listed.has(unit) || staysUp) return change;
+    if (!listed.has(unit)) return change;
     const copies = [...(snapshot.states.get(unit)?.values() ?? [])].filter(isActive);
     const all = copies.flatMap(({ machine }) =>
       [...(graphs.get(machine)?.stoppedWith(unit, isRestarted) ?? [])].filter(

@@ -3,6 +3,7 @@ import { withOwnBundles } from '@muster/core/files/bundle-lines';
 import { isComposeSecret } from '@muster/core/model/credential';
 import { isOnceJobDone } from '@muster/core/model/job-run';
 import type { RevisionContent } from '@muster/core/model/project';
+import { isUpgraded } from '@muster/core/model/releases';
 import type { Unit } from '@muster/core/model/unit';
 import { maxUnavailableCount } from '@muster/core/options/availability';
 import { lacksHealthCheck } from '@muster/core/options/health-check';
@@ -14,7 +15,7 @@ import { findRenamedJobs } from '@muster/core/projects/renamed-jobs';
 import { UnitFileSyntaxError } from '@muster/core/runtime/errors';
 import { keptCopiesOf } from '@muster/core/status/kept-copies';
 import { unitFactsOf, jobRunContentHash } from '@muster/core/unit-facts/unit-facts';
-import { changedOptions, needsRestart } from '@muster/core/unit-file/compare';
+import { changedOptions, isChangedInPlace, needsRestart } from '@muster/core/unit-file/compare';
 import type { UnitFile } from '@muster/core/unit-file/parser';
 import { templateOf } from '@muster/core/unit-file/unit-name';
 import type { PlannedUnitChangeBody } from '@muster/protocol/bodies';
@@ -127,7 +128,9 @@ function written(
   );
   const staysLaunched = current.desiredState === 'launched' && desiredState === 'launched';
   const isRolled = staysLaunched || isLoadedUnitRolled(snapshot, due, unitFactsOf(name, text));
-  if (restarting === undefined || !isRolled) return { ...common, action: 'update', options };
+  const staysUp = restarting && isUpgraded(snapshot) && isChangedInPlace(name, restarting, after);
+  if (restarting === undefined || !isRolled || staysUp)
+    return { ...common, action: 'update', options };
   const { maxUnavailable } = parseRequirements(after, name).requirements.availability;
   const size = isGlobal ? snapshot.assignments.get(name)?.size : sizes.get(templateOf(name) ?? '');
   const atOnce = maxUnavailableCount(maxUnavailable, size ?? 1);
