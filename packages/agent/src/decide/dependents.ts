@@ -143,6 +143,7 @@ function obstacleOf(
   }
   // Nobody else starts a unit that is only loaded, so each new version of a failed one gets a try.
   const isNewer = answers > revision;
+  if (isNewer && inputs.get(name)?.assignment?.isDisabled === true) return null;
   if (isNewer && restarts > 0 && jobResult === 'done') return 'held';
   if (hasFailed) return isNewer ? null : 'down';
   return isOrigin && !isDone ? 'held' : null;

@@ -7,7 +7,7 @@ import { templateOrName } from '@muster/core/unit-file/unit-name';
 
 type Next = Omit<Assignment, 'modRevision'>;
 
-/** Sets `Assignment.isUpdate`, which later ones with the same file keep, and `isDisabled`. */
+/** Sets `Assignment.isUpdate` and `isDisabled`. Later assignments keep them while they are true. */
 export function withUpdateMark(snapshot: ClusterSnapshot, next: Next): Next {
   const stored = snapshot.assignments.get(next.unit)?.get(next.machine);
   const unit = snapshot.units.get(next.unit);
@@ -20,7 +20,9 @@ export function withUpdateMark(snapshot: ClusterSnapshot, next: Next): Next {
   const isForward = next.hash === unit.hash && next.hash !== lastHealthy && !isUndo;
   const isUpdate =
     stored.hash === next.hash ? stored.isUpdate : isForward && stored.role === 'holder';
-  const isStopped = stored.desiredState === 'launched' && unit.desiredState === 'loaded';
+  const isStopped =
+    unit.desiredState === 'loaded' &&
+    (stored.desiredState === 'launched' || stored.isDisabled === true);
   const isDisabled = isStopped && isDeepStrictEqual(unit.origin, revision?.origin);
   return { ...next, ...(isUpdate && { isUpdate }), ...(isDisabled && { isDisabled }) };
 }
