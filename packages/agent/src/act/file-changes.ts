@@ -1,5 +1,9 @@
 import { StoreUnavailableError } from '@muster/core/runtime/errors';
-import { adaptFileChanges, dependsOnOtherUnits, mayNeedOtherSteps } from '../decide/file-changes.ts';
+import {
+  adaptFileChanges,
+  dependsOnOtherUnits,
+  mayNeedOtherSteps,
+} from '../decide/file-changes.ts';
 import type { TasksByReadiness } from '../decide/hold-back.ts';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 

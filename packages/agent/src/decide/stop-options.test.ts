@@ -20,7 +20,11 @@ test.each([
   [`${stop}\nTimeoutStopSec=infinity`, 'ExecStop=/bin/other', false],
   [container, '[Container]\nImage=b', false],
   [container, `${container}\nContainerName=b`, true],
-  ['[Socket]\nListenStream=/a\nRemoveOnStop=yes', '[Socket]\nListenStream=/b\nRemoveOnStop=yes', true],
+  [
+    '[Socket]\nListenStream=/a\nRemoveOnStop=yes',
+    '[Socket]\nListenStream=/b\nRemoveOnStop=yes',
+    true,
+  ],
 ])('%j to %j needs the old file for the stop: %s', (before, after, expected) => {
   const file = (lines: string) => parseUnitFile(`[Service]\n${lines}\n`);
   expect(mustStopByOldFile(file(before), file(after))).toBe(expected);
