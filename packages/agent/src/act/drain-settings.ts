@@ -2,8 +2,8 @@ import { autoPort, isRouteOnly } from '@muster/core/model/route';
 import type { Route } from '@muster/core/model/route';
 import { reachablePorts } from '@muster/core/options/network-name';
 import type { Log } from '@muster/core/runtime/log';
+import { readStopLinks } from '@muster/core/unit-facts/stop-graph';
 import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
-import { stopDependenciesOf } from '../decide/drain.ts';
 import type { ClientDrainSettings, StopDependency } from '../decide/drain.ts';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 
@@ -126,6 +126,8 @@ function readFile(unit: string, text: string): Reading {
     isDefault: !/^DrainSec=./m.test(text),
     isProxy: requirements.proxy !== undefined,
     routes: requirements.routes ?? [],
-    bonds: stopDependenciesOf(unit, text),
+    bonds: readStopLinks(unit, text)
+      .edges.filter(([, relation]) => relation === 'needs' || relation === 'follows')
+      .map(([follower, , cause]) => [cause, follower]),
   };
 }

@@ -1,8 +1,5 @@
 import { isActive } from '@muster/core/status/activity';
-import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
-import { expandSpecifiers } from '@muster/core/unit-file/unit-name';
 import { isRunningOrChanging } from './predicates.ts';
-import { readRestartOptions } from './unit-options.ts';
 import type { UnitInput, UnitTask } from './unit-task.ts';
 
 /** How long clients may cache a name. Go rereads the hosts file every 5 s; writing adds 1 s. */
@@ -147,19 +144,7 @@ export function planClientDrains(
   return { leaving, held, waitsEnd: [...waits.values()], cut };
 }
 
-/** Returns the stops that systemd passes on because of this unit's file. */
-export function stopDependenciesOf(unit: string, text: string): StopDependency[] {
-  const { stopping } = unitFactsOf(unit, text);
-  const { boundTo } = readRestartOptions(text);
-  const causes = [...stopping.stoppedBy, ...boundTo.map((name) => expandSpecifiers(name, unit))];
-  return [
-    ...causes.map((cause): StopDependency => [cause, unit]),
-    ...stopping.stops.map((follower): StopDependency => [unit, follower]),
-  ];
-}
-
-/** Returns the units together with all that systemd stops along with them. */
-export function withFollowers(
+function withFollowers(
   units: Iterable<string>,
   bonds: readonly StopDependency[],
 ): ReadonlySet<string> {

@@ -20,13 +20,12 @@ import { isAutoRestartSubState } from '@muster/core/model/unit-state';
 import { isTriggerUnit } from '@muster/core/options/companions';
 import { readUnitListOption } from '@muster/core/options/option-values';
 import { isJobUnit } from '@muster/core/unit-facts/is-job';
+import { readStopLinks, StopGraph } from '@muster/core/unit-facts/stop-graph';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import type { UnitFacts } from '@muster/core/unit-facts/unit-facts';
 import { isChangedInPlace, needsRestart } from '@muster/core/unit-file/compare';
 import { tryParseUnitFile } from '@muster/core/unit-file/parser';
 import type { UnitFile } from '@muster/core/unit-file/parser';
-import { stopDependenciesOf, withFollowers } from './drain.ts';
-import type { StopDependency } from './drain.ts';
 import { onlyStop } from './hold-back.ts';
 import type { TasksByReadiness } from './hold-back.ts';
 import { isRunningOrChanging, isUnitStopping } from './predicates.ts';
@@ -110,7 +109,8 @@ function decide(task: UnitTask, input: UnitInput, machine: MachineUnits): Decisi
   const causes = [...(isFirst ? [input] : []), ...(service === null ? [] : [service])];
   if (causes.length === 0 || !causes.every(mayStopFirst)) return { task };
   const names = [task.unit, ...causes.map(({ unit }) => unit)];
-  const down = [...withFollowers(names, stopDependenciesOn(machine))];
+  const graph = stopGraphOf(machine);
+  const down = names.flatMap((unit) => [...graph.stoppedWith(unit, false)]);
   // Sockets go on accepting connections, unless the first stop shows that they restart the unit.
   const endedStops = (input.checkpoint?.begins?.stops ?? 0) - (isStopping ? 1 : 0);
   const pauses = service !== null || endedStops > 0;
@@ -200,21 +200,25 @@ function triggersOf(units: readonly string[], machine: MachineUnits): string[] {
     .map(({ unit }) => unit);
 }
 
-function stopDependenciesOn(machine: MachineUnits): StopDependency[] {
-  return [...machine.inputs.values()].flatMap((input) => [
-    ...stopDependenciesOf(input.unit, machine.files.get(input.fileHash ?? '') ?? ''),
-    ...requiredBy(input, machine).map((follower): StopDependency => [input.unit, follower]),
-  ]);
-}
+/** Many units can change in one pass, and all of them need the same graph. */
+const stopGraphs = new WeakMap<MachineUnits, StopGraph>();
 
-function requiredBy({ unit, fileHash }: UnitInput, { files }: MachineUnits): string[] {
-  const file = tryParseUnitFile(files.get(fileHash ?? ''));
-  return file === null ? [] : readUnitListOption(file, unit, 'Install', ['RequiredBy']);
+function stopGraphOf(machine: MachineUnits): StopGraph {
+  return stopGraphs.getOrInsertComputed(machine, ({ inputs, files }) => {
+    const links = inputs
+      .values()
+      .map(
+        ({ unit, fileHash }) =>
+          [unit, readStopLinks(unit, files.get(fileHash ?? '') ?? '')] as const,
+      );
+    return new StopGraph(new Map(links));
+  });
 }
 
 /** muster never starts a unit of the host, so a stop must not reach one. The restart then does. */
-function isRequiredByHost(input: UnitInput, machine: MachineUnits): boolean {
-  return requiredBy(input, machine).some((unit) => !machine.inputs.has(unit));
+function isRequiredByHost({ unit, fileHash }: UnitInput, { inputs, files }: MachineUnits): boolean {
+  const file = tryParseUnitFile(files.get(fileHash ?? '')) ?? { options: [] };
+  return readUnitListOption(file, unit, 'Install', ['RequiredBy']).some((by) => !inputs.has(by));
 }
 
 /** Whether the task would start a unit that has to be down, by itself or through a dependency. */
