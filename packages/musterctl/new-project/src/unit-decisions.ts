@@ -44,6 +44,7 @@ export function decideUnitStates({ units, named }: EnabledUnits): UnitDecision[]
     running.map(({ name }) => name),
   );
   const later = laterStarts(units);
+  const displacedBy = conflictLosers(plain.filter(({ name }) => launched.has(name)));
 
   return units.map((unit): UnitDecision => {
     const { name } = unit;
@@ -56,6 +57,9 @@ export function decideUnitStates({ units, named }: EnabledUnits): UnitDecision[]
     if (keepsDefault(unit)) return { name, state: 'default', reason: defaultOf(unit) };
     const whyEarly = early.get(name);
     if (whyEarly !== undefined) return { name, state: 'inactive', reason: whyEarly };
+    const winner = displacedBy.get(name);
+    if (winner !== undefined)
+      return { name, state: 'loaded', reason: `${winner} conflicts with it` };
     const reason = launched.get(name);
     if (reason !== undefined) return { name, state: 'launched', reason };
     return { name, state: 'loaded', reason: later.get(name) ?? 'nothing enables or starts it' };
@@ -109,6 +113,21 @@ function launchedUnits(
     }
   }
   return reasons;
+}
+
+/**
+ * Maps the units that a boot leaves out to those that name them in `Conflicts=`. If two name each
+ * other, systemd starts either, so the first one wins.
+ */
+function conflictLosers(launched: readonly DirectoryUnit[]): Map<string, string> {
+  const losers = new Map<string, string>();
+  for (const unit of launched) {
+    if (losers.has(unit.name)) continue;
+    for (const other of readUnitListOption(unit, unit.name, 'Unit', ['Conflicts']))
+      if (other !== unit.name && launched.some(({ name }) => name === other))
+        losers.set(other, unit.name);
+  }
+  return losers;
 }
 
 /** A service that a timer, socket, path or event starts may be a job even without `Type=oneshot`. */

@@ -151,6 +151,18 @@ test('an early unit of the boot stays with the host, with what it needs and its 
   expect((await run('lint .')).out).toMatch(/^tune\.service:6: warning: .*late in a boot/m);
 });
 
+test('of two enabled units that conflict, only the one that a boot starts is launched', async () => {
+  const against = (other: string) => `[Unit]\nConflicts=${other}\n${service}${enabled}`;
+  const { out } = await runNew({
+    'ntp.service': service + enabled,
+    'time.service': against('ntp.service shutdown.target'),
+    'a.service': against('b.service'),
+    'b.service': against('a.service'),
+  });
+  expect(await unitsIn('loaded')).toEqual(['b.service', 'ntp.service']);
+  expect(out).toMatch(/ntp\.service +time\.service conflicts with it/);
+});
+
 test('a daemon that a launched sidekick follows is launched, but no job', async () => {
   const sidekick = (of: string) => `${service}[X-Fleet]\nMachineOf=${of}\n`;
   await runNew({
