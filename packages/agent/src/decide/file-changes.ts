@@ -142,6 +142,8 @@ function isUnfinishedRun(task: UnitTask, input: UnitInput, machine: MachineUnits
   // The leader decides when a run with `Once=yes` makes way for another one.
   const isNewRun = assignment?.run !== undefined && (task.job !== null || task.mark !== undefined);
   if (task.job === 'stop' || isNewRun || loaded === null || !isAtWork(loaded)) return false;
+  // A setup that hangs must not hold back its fix, whose restart sets all of it up again.
+  if (task.job === 'restart' && factsOf(input, machine).isSetup) return false;
   const isLaunched = checkpoint?.desiredState === 'launched';
   const others = machine.inputs.values().map((each) => {
     return { name: each.unit, facts: factsOf(each, machine) };

@@ -17,6 +17,7 @@ test.each([
   [`${signal}\nEnvironment=V=1`, `${signal}\nEnvironment=V=2`, false],
   ['RuntimeDirectory=a', 'RuntimeDirectory=b', true],
   ['KillSignal=SIGQUIT', '', true],
+  ['[Timer]\nOnCalendar=03:00', '[Timer]\nOnCalendar=04:00', true],
   [`${stop}\nTimeoutStopSec=infinity`, 'ExecStop=/bin/other', false],
   [container, '[Container]\nImage=b', false],
   [container, `${container}\nContainerName=b`, true],

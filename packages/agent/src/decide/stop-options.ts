@@ -29,7 +29,7 @@ const readAtStop = new Set([
 /** A stop command can depend on nearly all options, so this lists those on which it cannot. */
 const unrelatedToStop = /^(?:Exec(?:Start|Reload|Condition)|Restart|Timeout|StartLimit)/;
 
-/** Whether a unit that runs with the file `before` would be stopped differently under `after`. */
+/** Whether a unit that runs with the file `before` has to stop before systemd reads `after`. */
 export function mustStopByOldFile(before: UnitFile, after: UnitFile): boolean {
   // An old command that hangs would otherwise block the very file that puts a limit on it.
   if (!hasStopTimeout(before) && hasStopTimeout(after)) return false;
@@ -40,6 +40,8 @@ export function mustStopByOldFile(before: UnitFile, after: UnitFile): boolean {
   const removesSockets = isSystemdTrue(lastOption(before, 'Socket', 'RemoveOnStop'));
   return changedOptions(before, after).some(({ section, name, needsRestart }) => {
     if (!needsRestart || section === 'Unit') return false;
+    // A reload makes a running timer fire at once if one of its new times has passed since its start.
+    if (section === 'Timer') return true;
     if (stopCommand.test(name) || readAtStop.has(name)) return true;
     return (hasCommands || removesSockets) && !unrelatedToStop.test(name);
   });

@@ -28,6 +28,11 @@ interface UnitProgress {
 
 const oldRun = 'it first finishes its run with the old file';
 
+/** Says why the update of a launched job waits. */
+export function finishesRunPhrase(unit: string): string {
+  return `${oldRun}: \`musterctl restart ${unit}\` ends that run`;
+}
+
 /** Returns a unit's progress. A stored failure of a launched unit counts even if it is up again. */
 export function unitProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgress {
   if (isBeingRestored(snapshot, unit.name))
@@ -99,11 +104,7 @@ export function assignmentProgress(snapshot: ClusterSnapshot, copy: Assignment):
   const state = snapshot.states.get(copy.unit)?.get(copy.machine);
   const isAtWork = describeDownload(state) !== null || state?.subState === drainingSubState;
   if (!isAtWork && !isAnswer(snapshot, state, copy) && isRunOfOldJob(snapshot, state, copy))
-    return progress(
-      'changing',
-      here,
-      `${oldRun}: \`musterctl restart ${copy.unit}\` ends that run`,
-    );
+    return progress('changing', here, finishesRunPhrase(copy.unit));
   if (isAtWork || !isAnswer(snapshot, state, copy))
     return progress('changing', here, workPhrase(state, copy));
   const facts = unitFactsIn(snapshot, copy.unit, copy.hash);

@@ -1,3 +1,4 @@
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { holderAssignmentsOf } from '@muster/core/interfaces/cluster-view';
 import type { Assignment } from '@muster/core/model/assignment';
 import type { RollingRequestGroup } from '@muster/core/model/rolling-update';
@@ -46,14 +47,15 @@ export function holdersOf({ snapshot }: Model, name: string): Assignment[] {
   return holderAssignmentsOf(snapshot, name).sort((a, b) => (a.machine < b.machine ? -1 : 1));
 }
 
-/** Whether a service is starting or has not passed its check yet. Running oneshots do not count. */
+/** Whether a service or a setup is starting, or has not passed its check yet. Running jobs do not count. */
 export function isStartingOn(model: Model, name: string, machine: string): boolean {
   if (healthStatusOn(model, name, machine) === 'pending') return true;
   const state = upToDateState(model, name, machine);
   const activity = state && processActivityOf(state);
+  if (state === null || (activity !== 'starting' && activity !== 'restarting')) return false;
   return (
-    (activity === 'starting' || activity === 'restarting') &&
-    model.specs.get(name)?.isOneshot !== true
+    model.specs.get(name)?.isOneshot !== true ||
+    unitFactsIn(model.snapshot, name, state.hash).isSetup
   );
 }
 

@@ -1,3 +1,4 @@
+import { finishesRunPhrase } from '@muster/core/projects/unit-progress';
 import { isWatched } from '@muster/core/model/assignment';
 import { takesTurns } from '@muster/core/model/rolling-update';
 import { templateOf, templateOrName } from '@muster/core/unit-file/unit-name';
@@ -34,7 +35,12 @@ import {
 } from './turn-context.ts';
 import type { TurnBlocker, TurnDecisionInput } from './turn-context.ts';
 import { decideCredentialTurns } from './credential-turns.ts';
-import { hasFailedOn, healthStatusOn, servesWhileUnhealthy } from '../hosts/unit-status.ts';
+import {
+  conditionOn,
+  hasFailedOn,
+  healthStatusOn,
+  servesWhileUnhealthy,
+} from '../hosts/unit-status.ts';
 import { copyKey, parseCopyKey } from '../hosts/copy-key.ts';
 import { movingUnits } from '../model/stored-moves.ts';
 import { rejectionReason } from '../constraints/filter.ts';
@@ -291,7 +297,9 @@ class Turns {
     if (move !== null)
       return group.busy.size === 0 ? move : unavailableBlocker(group.busy, ` (${limit})`);
     if (refusal === null) return this.#resizeBlocker(unit);
-    return { type: 'down', units: budget.downWith(name), reason: refusal.reason, limit };
+    const isAtWork = next.isOneshot === true && conditionOn(model, name, host.id) === 'starting';
+    const reason = isAtWork ? finishesRunPhrase(name) : refusal.reason;
+    return { type: 'down', units: budget.downWith(name), reason, limit };
   }
 
   /**

@@ -144,6 +144,31 @@ describe('a job that runs', () => {
   });
 });
 
+describe('a launched oneshot that hangs', () => {
+  async function fixAfterHang(options: string): Promise<void> {
+    const version = (command: string) =>
+      launched('a.service', `[Service]\nType=oneshot\nExecStart=${command}\n${options}`);
+    await apply(version('/bin/true'));
+    for (const command of ['/bin/sleep 9999', '/bin/fixed']) {
+      await cluster.begin({ units: [version(command)] });
+      await cluster.clock.advance(20_000);
+    }
+  }
+
+  test('gets its fix at once if it sets something up', async () => {
+    await fixAfterHang('RemainAfterExit=yes\nExecStop=/bin/undo\n');
+    expect(peek('a.service')?.startedWith).toContain('/bin/fixed');
+    expect(await cluster.progress()).toMatchObject({ state: 'done' });
+  });
+
+  test('is waited for if it is a job, and the rollout says how to end the run', async () => {
+    await fixAfterHang('');
+    expect((await cluster.progress()).units).toMatchObject([
+      { reason: expect.stringContaining('`musterctl restart a.service` ends that run') },
+    ]);
+  });
+});
+
 describe('a socket whose service runs', () => {
   const socket = (port: number) => launched('api.socket', `[Socket]\nListenStream=${port}\n`);
   const slow = `${daemon}ExecStop=/bin/sleep 5\n`;
