@@ -139,7 +139,7 @@ export class Agent {
   readonly #dependents: DependentTracker;
   readonly #comparison: UnitFileComparer;
   readonly #planner: TaskPlanner;
-  readonly #fileChanges = new FileChangeAdapter();
+  readonly #fileChanges: FileChangeAdapter;
   readonly #inputs = new UnitInputCollector((hash) => this.#options.keptFiles?.excerptOf(hash));
   readonly #readAhead = new UnitFilePrefetcher();
   readonly #firstStarts: NewUnitFastPath;
@@ -197,6 +197,7 @@ export class Agent {
     this.#states = new UnitStateTracker(options, this.#health);
     this.#publisher = new UnitStatePublisher(options, this.#states, this.#health);
     this.#healing = new AgentRestartPolicy(log);
+    this.#fileChanges = new FileChangeAdapter(options.systemd);
     this.#dependents = new DependentTracker(options);
     this.#comparison = new UnitFileComparer(log);
     this.#planner = new TaskPlanner(this.#applier, this.#comparison);

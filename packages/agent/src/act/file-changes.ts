@@ -1,3 +1,4 @@
+import type { Systemd } from '@muster/core/interfaces/systemd';
 import { StoreUnavailableError } from '@muster/core/runtime/errors';
 import {
   adaptFileChanges,
@@ -5,12 +6,19 @@ import {
   mayNeedOtherSteps,
 } from '../decide/file-changes.ts';
 import type { TasksByReadiness } from '../decide/hold-back.ts';
+import type { MachineUnits } from '../decide/file-changes.ts';
+import { isRunningOrChanging } from '../decide/predicates.ts';
 import type { UnitFileReader, UnitInput } from '../decide/unit-task.ts';
 
 /** Reads the unit files that `adaptFileChanges` needs, and keeps them while a change lasts. */
 export class FileChangeAdapter {
+  readonly #systemd: Pick<Systemd, 'dependents' | 'listUnits'>;
   /** The texts by hash. A file that etcd lacks is empty. */
   #files = new Map<string, string>();
+
+  constructor(systemd: Pick<Systemd, 'dependents' | 'listUnits'>) {
+    this.#systemd = systemd;
+  }
 
   /** If the files cannot be read, the tasks that may need other steps are tried again later. */
   async sort(
@@ -38,7 +46,22 @@ export class FileChangeAdapter {
       const errors = failed.map(({ task }) => ({ task, error }));
       return { ...sorted, ready, failed: [...sorted.failed, ...errors] };
     }
-    return adaptFileChanges(sorted, machine);
+    const adapted = adaptFileChanges(sorted, machine);
+    const stopped = adapted.ready.filter((task) => task.restartsLater).map(({ unit }) => unit);
+    if (stopped.length === 0) return adapted;
+    const neededByHost = await this.#neededByHost(stopped, machine);
+    return adaptFileChanges(sorted, { ...machine, neededByHost });
+  }
+
+  async #neededByHost(units: readonly string[], { inputs }: MachineUnits) {
+    const running = (await this.#systemd.listUnits()).filter(isRunningOrChanging);
+    const ofHost = new Set(running.map(({ name }) => name)).difference(inputs);
+    const needed = new Map<string, 'required' | 'bound'>();
+    for (const [unit, { requiring, bound }] of await this.#systemd.dependents(units)) {
+      if (bound.some((name) => ofHost.has(name))) needed.set(unit, 'bound');
+      else if (requiring.some((name) => ofHost.has(name))) needed.set(unit, 'required');
+    }
+    return needed;
   }
 
   async #read(inputs: readonly UnitInput[], source: UnitFileReader): Promise<void> {

@@ -10,6 +10,7 @@ import {
   findStopOrigins,
   isUpOrStarting,
   possibleCauses,
+  wouldEndJob,
 } from '../decide/dependents.ts';
 import type { RelatedUnits } from '../decide/dependents.ts';
 import { isRunningOrChanging } from '../decide/predicates.ts';
@@ -89,7 +90,7 @@ export class DependentTracker {
     all: readonly UnitInput[],
     checkpoints: Pick<CheckpointCache, 'noteOf'>,
     restartsAlways: MachineFacts['mustStayUp'],
-  ): Pick<MachineFacts, 'mustStayUp' | 'recoveryOf'> {
+  ): Pick<MachineFacts, 'mustStayUp' | 'recoveryOf' | 'wouldEndJob'> {
     let inputs: ReadonlyMap<string, UnitInput> | undefined;
     const takenDown = (unit: string): TakenDown | undefined => checkpoints.noteOf(unit).takenDown;
     const obstacleOf = (unit: string) => {
@@ -100,6 +101,7 @@ export class DependentTracker {
     };
     return {
       mustStayUp: (unit, hash) => restartsAlways(unit, hash) && obstacleOf(unit) !== 'held',
+      wouldEndJob: (unit) => wouldEndJob(unit, { graph: this.#graph, listed: this.#latest.listed }),
       recoveryOf: ({ unit, assignment }) => {
         const note = takenDown(unit);
         if (note === undefined || !this.#links.has(unit) || obstacleOf(unit) !== null) return null;

@@ -126,6 +126,19 @@ export function findRecoveryObstacle(
   return obstacle;
 }
 
+/** Returns whether the start of a unit, or of one that it needs, would end a job through `Conflicts=`. */
+export function wouldEndJob(
+  unit: string,
+  { graph, listed }: Omit<RelatedUnits, 'inputs'>,
+): boolean {
+  const starting = new Set([unit]);
+  for (const name of starting)
+    for (const other of graph.related(name, 'needs')) starting.add(other);
+  return [...starting]
+    .flatMap((name) => graph.related(name, 'conflicts'))
+    .some((other) => graph.isJob(other) && isBusy(listed.get(other)));
+}
+
 /** Judges a needed unit that is down and has no job. */
 function obstacleOf(
   name: string,

@@ -18,7 +18,6 @@ import type { LoadedUnit } from '@muster/core/interfaces/systemd';
 import { isHolder } from '@muster/core/model/assignment';
 import { isAutoRestartSubState } from '@muster/core/model/unit-state';
 import { isTriggerUnit } from '@muster/core/options/companions';
-import { readUnitListOption } from '@muster/core/options/option-values';
 import { isJobUnit } from '@muster/core/unit-facts/is-job';
 import { readStopLinks, StopGraph } from '@muster/core/unit-facts/stop-graph';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
@@ -38,6 +37,8 @@ import type { UnitInput, UnitTask } from './unit-task.ts';
 export interface MachineUnits {
   readonly inputs: ReadonlyMap<string, UnitInput>;
   readonly files: ReadonlyMap<string, string>;
+  /** muster never starts a unit of the host, so the stop of these units must not reach one. */
+  readonly neededByHost?: ReadonlyMap<string, 'required' | 'bound'>;
 }
 
 interface Decision {
@@ -56,7 +57,12 @@ const maxStops = 3;
 export function mayNeedOtherSteps({ unit, write, job, isHealing }: UnitTask, input: UnitInput) {
   if (isHealing) return false;
   if (unit.endsWith('.socket') && (job === 'start' || job === 'restart')) return true;
-  return write !== null && isRunningOrChanging(input.loaded);
+  return write !== null && mayRun(input.loaded);
+}
+
+/** A queued start can take effect, with the old file, at any time before the reload. */
+function mayRun(loaded: LoadedUnit | null): boolean {
+  return isRunningOrChanging(loaded) || loaded?.job === 'start' || loaded?.job === 'restart';
 }
 
 /** Whether the steps of such a task depend on the files of the machine's other units. */
@@ -85,8 +91,8 @@ export function adaptFileChanges(
   const stops = [...paused.union(down).difference(hasOwnStop)].flatMap((unit) => {
     const input = machine.inputs.get(unit);
     if (!input?.loaded || !canComeBack(input)) return [];
-    if (!isRunningOrChanging(input.loaded) || isUnitStopping(input.loaded)) return [];
-    return firstHalfOfRestart(input, !down.has(unit) || isRequiredByHost(input, machine));
+    if (!mayRun(input.loaded) || isUnitStopping(input.loaded)) return [];
+    return firstHalfOfRestart(input, !down.has(unit) || machine.neededByHost?.has(unit) === true);
   });
   const going = new Set(ready.map(({ unit }) => unit));
   const held = sorted.ready.filter(({ unit }) => !going.has(unit));
@@ -111,6 +117,8 @@ function decide(task: UnitTask, input: UnitInput, machine: MachineUnits): Decisi
   const names = [task.unit, ...causes.map(({ unit }) => unit)];
   const graph = stopGraphOf(machine);
   const down = names.flatMap((unit) => [...graph.stoppedWith(unit, false)]);
+  // Only a plain restart brings back a unit of the host that is bound to one of these.
+  if (down.some((unit) => machine.neededByHost?.get(unit) === 'bound')) return { task };
   // Sockets go on accepting connections, unless the first stop shows that they restart the unit.
   const endedStops = (input.checkpoint?.begins?.stops ?? 0) - (isStopping ? 1 : 0);
   const pauses = service !== null || endedStops > 0;
@@ -151,8 +159,9 @@ function isUnfinishedRun(task: UnitTask, input: UnitInput, machine: MachineUnits
   return isJobUnit({ name: unit, facts: factsOf(input, machine), isLaunched }, others);
 }
 
-function isAtWork({ subState, job }: LoadedUnit): boolean {
-  const isEnded = job === 'stop' || job === 'restart';
+function isAtWork(loaded: LoadedUnit): boolean {
+  const { subState, job } = loaded;
+  const isEnded = job === 'stop' || job === 'restart' || !isRunningOrChanging(loaded);
   return !isEnded && subState !== 'exited' && !isAutoRestartSubState(subState);
 }
 
@@ -215,12 +224,6 @@ function stopGraphOf(machine: MachineUnits): StopGraph {
       );
     return new StopGraph(new Map(links));
   });
-}
-
-/** muster never starts a unit of the host, so a stop must not reach one. The restart then does. */
-function isRequiredByHost({ unit, fileHash }: UnitInput, { inputs, files }: MachineUnits): boolean {
-  const file = tryParseUnitFile(files.get(fileHash ?? '')) ?? { options: [] };
-  return readUnitListOption(file, unit, 'Install', ['RequiredBy']).some((by) => !inputs.has(by));
 }
 
 /** Whether the task would start a unit that has to be down, by itself or through a dependency. */

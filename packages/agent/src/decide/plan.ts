@@ -113,6 +113,8 @@ function nextStep(input: UnitInput, facts: MachineFacts): UnitTask | null {
   const isBound = assignment.onPartition === 'stop';
   const mayStart = !facts.isStopping && (facts.isLeaseValid || !(isBound || assignment.needsLease));
   if (starts && !mayStart) return null;
+  // A new file waits for a conflicting job. A user's `start` or `restart` does not.
+  if (starts && needsWrite && facts.wouldEndJob?.(unit) === true) return null;
 
   const checkpoint = checkpointAfter(input, assignment, facts, job);
   if (!needsWrite && job === null && isSameCheckpoint(input.checkpoint, checkpoint)) return null;

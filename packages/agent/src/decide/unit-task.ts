@@ -51,6 +51,8 @@ export interface MachineFacts {
   readonly mustStayUp: (unit: string, hash: string) => boolean;
   /** Returns the note of a unit that went down with another one, once it may start again. */
   readonly recoveryOf?: (input: UnitInput) => TakenDown | null;
+  /** Returns whether the unit's start would end a running job, such as a cold backup. */
+  readonly wouldEndJob?: (unit: string) => boolean;
 }
 
 /** The next step of one unit. */

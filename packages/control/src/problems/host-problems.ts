@@ -65,7 +65,7 @@ export const findOverridingDropIns: ProblemFinder = ({ snapshot }) =>
         title: `A drop-in on ${id} overrides ${shortList(units, 2)}`,
         why: `${path} sets ${shortList(settings)}, so the unit file's value does not count there.`,
         remedy:
-          'Put what should stay into the unit file. Then delete the drop-in, run "systemctl daemon-reload" there, and restart the unit.',
+          'Delete the drop-in, and run "systemctl daemon-reload" there. Then deploy the settings that should stay in the unit file, or restart the unit.',
         units,
         machines: [id],
       };

@@ -1,5 +1,6 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
-import { isActive } from '@muster/core/status/activity';
+import { isActive, processActivityOf } from '@muster/core/status/activity';
+import type { ActiveAndSubState } from '@muster/core/status/activity';
 import { shortList } from '@muster/core/text/first-few';
 import { readStopLinks, StopGraph } from '@muster/core/unit-facts/stop-graph';
 import type { PlannedUnitChangeBody } from '@muster/protocol/bodies';
@@ -11,9 +12,7 @@ export function withStoppedDependents(
 ): PlannedUnitChangeBody[] {
   const listed = new Set(changes.filter(endsRun).map(({ unit }) => unit));
   if (listed.size === 0) return changes;
-  const running = [...snapshot.states.values()].flatMap((all) =>
-    [...all.values()].filter(isActive),
-  );
+  const running = [...snapshot.states.values()].flatMap((all) => [...all.values()].filter(isUp));
   const graphs = new Map(
     [...Map.groupBy(running, ({ machine }) => machine)].map(([machine, states]) => {
       const links = states.map(
@@ -25,10 +24,10 @@ export function withStoppedDependents(
   return changes.map((change) => {
     const { unit, isRestarted, warnings } = change;
     if (!listed.has(unit)) return change;
-    const copies = [...(snapshot.states.get(unit)?.values() ?? [])].filter(isActive);
+    const copies = [...(snapshot.states.get(unit)?.values() ?? [])].filter(isUp);
     const all = copies.flatMap(({ machine }) =>
       [...(graphs.get(machine)?.stoppedWith(unit, isRestarted) ?? [])].filter(
-        (other) => !listed.has(other) && isActive(snapshot.states.get(other)?.get(machine)),
+        (other) => !listed.has(other) && isUp(snapshot.states.get(other)?.get(machine)),
       ),
     );
     if (all.length === 0) return change;
@@ -40,4 +39,9 @@ export function withStoppedDependents(
 
 function endsRun({ from, to, isRestarted }: PlannedUnitChangeBody): boolean {
   return isRestarted || (from !== null && from !== to && to !== 'launched');
+}
+
+/** A oneshot is still starting while it does its work. */
+function isUp(state: ActiveAndSubState | undefined): boolean {
+  return state !== undefined && (isActive(state) || processActivityOf(state) === 'starting');
 }

@@ -80,7 +80,8 @@ export function hashPlanActions(
       from,
       to,
       isAdopted,
-      isRestarted,
+      // A loaded unit is restarted if it runs, which its socket can change at any time.
+      isRestarted && to !== 'loaded',
       hashes.get(unit),
     ]);
   return hashOf('sha1', JSON.stringify([project.name, acts])).slice(0, 7);

@@ -29,6 +29,13 @@ export interface InvocationResult {
   readonly invocationId: string | null;
 }
 
+export interface UnitDependents {
+  /** The units with `Requires=`, `Requisite=` or `PartOf=`, which an unordered stop leaves running. */
+  readonly requiring: readonly string[];
+  /** The units with `BindsTo=`, which every stop reaches. */
+  readonly bound: readonly string[];
+}
+
 /** The latest timestamps of a service, in boot-clock ms. Each is null if it has not happened. */
 export interface InvocationTimes {
   /** How often systemd has restarted the service by itself (`NRestarts`). */
@@ -88,6 +95,8 @@ export interface Systemd {
   restarts(names: readonly string[]): Promise<ReadonlyMap<string, number>>;
   /** Returns the timestamps of units. Call it only for units that were just listed. */
   runTimes(names: readonly string[]): Promise<ReadonlyMap<string, InvocationTimes>>;
+  /** Returns the units to which systemd passes on the stop of each of these, also the host's. */
+  dependents(names: readonly string[]): Promise<ReadonlyMap<string, UnitDependents>>;
   /**
    * Reads from the journal how an earlier invocation ended, which spawns a process.
    * @param invocationId - null for the last invocation that has ended

@@ -26,6 +26,7 @@ function startsAsJob({ name, facts }: NamedFacts, service: NamedFacts): boolean 
   if (type === 'socket')
     return templateOrName(service.name) === `${prefix}@.service` && facts.acceptsConnections;
   if ((type !== 'timer' && type !== 'path') || facts.triggered !== service.name) return false;
+  const { restartPolicy } = service.facts;
   // A timer that fires once is also the usual way to delay the start of a daemon.
-  return !(facts.isDelay && service.facts.hasRestartPolicy);
+  return facts.isDelay ? restartPolicy === 'no' : restartPolicy !== 'always';
 }

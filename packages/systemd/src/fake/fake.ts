@@ -212,6 +212,12 @@ export class FakeSystemd implements Systemd {
     return this.#pick(names, timesOf);
   }
 
+  /** The host's units of the fake depend on nothing, and callers know the others from their files. */
+  async dependents(names: readonly string[]) {
+    this.#answer();
+    return this.#pick(names, () => ({ requiring: [], bound: [] }));
+  }
+
   async pastRun(name: string, invocationId: string | null): Promise<InvocationResult | null> {
     const run = this.#units.get(name)?.pastRun ?? null;
     return invocationId === null || run?.invocationId === invocationId ? run : null;

@@ -15,6 +15,7 @@ test.each([
   ['etc/systemd/system/shop-web@2.service.d/a.conf', false],
   ['etc/systemd/system/shop-web@1.service.d/a.conf.bak', false],
   ['etc/systemd/system/shop-web@1.service.d/muster-data-restore.conf', false],
+  ['run/systemd/system/shop-web@1.service.d/00-muster-times.conf', false],
   ['run/systemd/system/service.d/zzz-lxc-service.conf', false],
 ])('%s overrides the unit: %s', (name, overrides) => {
   using root = mkdtempDisposableSync(join(tmpdir(), 'drop-ins-'));

@@ -23,7 +23,8 @@ export function readHostDropIns(unit: string, root = '/'): { path: string; file:
   for (const directory of directories) {
     for (const folder of dropInFolders(unit).map((name) => join(root, directory, name))) {
       for (const name of namesIn(folder)) {
-        if (/^(?!muster-|\.).*\.conf$/.test(name)) paths.getOrInsert(name, join(folder, name));
+        if (/^(?!(?:00-)?muster-|\.).*\.conf$/.test(name))
+          paths.getOrInsert(name, join(folder, name));
       }
     }
   }

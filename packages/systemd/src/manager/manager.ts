@@ -7,6 +7,7 @@ import type {
   Systemd,
   InvocationResult,
   TimerSettings,
+  UnitDependents,
 } from '@muster/core/interfaces/systemd';
 import type { JobRunMark } from '@muster/core/model/job-run';
 import type { LeaseDeadlines } from '@muster/core/model/lease-term';
@@ -165,6 +166,10 @@ class LocalSystemd implements Systemd {
 
   runTimes(names: readonly string[]): Promise<ReadonlyMap<string, InvocationTimes>> {
     return this.#reader.runTimes(names);
+  }
+
+  dependents(names: readonly string[]): Promise<ReadonlyMap<string, UnitDependents>> {
+    return this.#reader.dependents(names);
   }
 
   pastRun(name: string, invocationId: string | null): Promise<InvocationResult | null> {

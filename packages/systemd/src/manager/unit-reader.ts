@@ -2,10 +2,12 @@ import type {
   LoadedUnit,
   InvocationTimes,
   InvocationResult,
+  UnitDependents,
 } from '@muster/core/interfaces/systemd';
 import { SystemdRefusedError } from '@muster/core/runtime/errors';
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';
+import { asArray, asString } from '../dbus/dbus-values.ts';
 import type { ManagerCalls } from '../dbus/manager-calls.ts';
 import { busInterfaceWithResult } from '../dbus/unit-names.ts';
 import { readInvocationResult, serviceInterface, unitInterface } from '../dbus/unit-run.ts';
@@ -64,6 +66,15 @@ export class UnitReader {
         time(unitInterface, 'ActiveExit'),
       ]);
       return { restarts: Number(restarts), mainStartedAt, activeAt, activeUntil };
+    });
+  }
+
+  dependents(names: readonly string[]): Promise<ReadonlyMap<string, UnitDependents>> {
+    return this.#forEach(names, async (name) => {
+      const read = async (property: string) =>
+        asArray(await this.#calls.property(name, unitInterface, property)).map(asString);
+      const requiring = await Promise.all(['RequiredBy', 'RequisiteOf', 'ConsistsOf'].map(read));
+      return { requiring: requiring.flat(), bound: await read('BoundBy') };
     });
   }
 

@@ -197,3 +197,47 @@ test.each([
   await apply(launched(name, `${start}200\n`));
   expect([jobsOf(name), peek(name)?.text]).toEqual([['start', 'start'], `${start}200\n`]);
 });
+
+test('a new version waits for a job that conflicts with what it requires', async () => {
+  const backup = '[Unit]\nConflicts=db.service\n[Service]\nType=oneshot\nExecStart=/bin/sleep 60\n';
+  const units = (version: number) => [
+    launched('db.service', daemon),
+    launched('app.service', `[Unit]\nRequires=db.service\n${daemon}Environment=V=${version}\n`),
+    loaded('backup.service', `${backup}[X-Fleet]\nMachineOf=db.service\n`),
+  ];
+  await apply(...units(1));
+  machine.systemd.queueStartByHost('backup.service');
+  for (const unit of ['app.service', 'db.service']) machine.systemd.stopByHost(unit);
+  await cluster.clock.advance(2_000);
+  await cluster.begin({ units: units(2) });
+  await cluster.clock.advance(30_000);
+  expect([jobsOf('app.service'), jobsOf('db.service')]).toEqual([['start'], ['start']]);
+  await cluster.clock.advance(40_000);
+  expect(peek('app.service')?.startedWith).toContain('V=2');
+  expect(await cluster.progress()).toMatchObject({ state: 'done' });
+});
+
+test('a plan stays valid when a socket starts its service', async () => {
+  const units = (version: number) => [
+    launched('api.socket', '[Socket]\nListenStream=/run/api\n'),
+    loaded('api.service', `${daemon}Environment=V=${version}\n`),
+  ];
+  await apply(...units(1));
+  const { id } = await cluster.plan({ units: units(2) });
+  machine.systemd.queueStartByHost('api.service');
+  await cluster.clock.advance(2_000);
+  const plan = await cluster.plan({ units: units(2) });
+  expect(plan).toMatchObject({ id, changes: [{ isRestarted: true }] });
+});
+
+test('a service with Restart=always is a daemon, although a timer starts it', async () => {
+  const units = (version: number) => [
+    launched('poll.timer', '[Timer]\nOnCalendar=2099-01-01\n'),
+    loaded('poll.service', `${daemon}Restart=always\nEnvironment=V=${version}\n`),
+  ];
+  await apply(...units(1));
+  machine.systemd.queueStartByHost('poll.service');
+  await cluster.clock.advance(2_000);
+  await apply(...units(2));
+  expect(peek('poll.service')?.startedWith).toContain('V=2');
+});

@@ -85,6 +85,22 @@ ExecStart=/bin/sh -c "echo +$WHAT >>/run/steps"\nExecStop=/bin/sh -c "echo -$WHA
     await cluster.destroy(['user.service', 'rule.service']);
   });
 
+  test.each(['Requires', 'BindsTo'])(
+    'a unit of the host with %s= runs after a change of the stop command',
+    async (option) => {
+      const db = (version: number) => ({
+        name: 'db.service',
+        file: `[Service]\nExecStart=/bin/sleep infinity\nExecStop=/bin/echo ${version}\n`,
+      });
+      await cluster.launch([db(1)]);
+      const needs = `-p ${option}=db.service -p After=db.service`;
+      await cluster.lab.sh(1, `systemd-run --collect -u of-host ${needs} sleep infinity`);
+      await cluster.launch([{ ...db(2), replace: true }]);
+      await untilText(() => cluster.lab.sh(1, 'systemctl show -P SubState of-host'), 'running');
+      await cluster.destroy(['db.service']);
+    },
+  );
+
   test('a socket is changed while its service runs', async () => {
     const socket = (port: number) => ({
       name: 'api.socket',
