@@ -96,7 +96,7 @@ ExecStart=/bin/sh -c "echo +$WHAT >>/run/steps"\nExecStop=/bin/sh -c "echo -$WHA
       const needs = `-p ${option}=db.service -p After=db.service`;
       await cluster.lab.sh(1, `systemd-run --collect -u of-host ${needs} sleep infinity`);
       await cluster.launch([{ ...db(2), replace: true }]);
-      await untilText(() => cluster.lab.sh(1, 'systemctl show -P SubState of-host'), 'running');
+      await becomes('of-host.service', 'active running');
       await cluster.destroy(['db.service']);
     },
   );
