@@ -80,7 +80,8 @@ function copiesWithTeardown(
   const reported = [...(snapshot.states.get(name)?.values() ?? [])];
   return [
     ...assigned.filter(({ desiredState }) => desiredState === 'launched'),
-    ...reported.filter((state) => !isDown(state)),
+    // Until the file of a destroyed unit is gone, a dependent one can start it again.
+    ...reported.filter((state) => !isDown(state) || !snapshot.units.has(name)),
   ]
     .filter(({ machine }) => snapshot.machines.get(machine)?.awaySince === null)
     .flatMap(({ unit, machine, hash }) =>

@@ -88,3 +88,17 @@ test('a renamed socket waits for the old service, which keeps its port open', as
   expect(systemd.peek('old.service')?.activeState ?? 'inactive').toBe('inactive');
   expect(await cluster.rollout()).toMatchObject({ state: 'done' });
 });
+
+test('an old unit that is down counts until its file is gone, as a dependent can start it', async () => {
+  await start(1, [service('old', 'v1', down)]);
+  const { systemd } = cluster.machine(1);
+  systemd.stopByHost('old.service');
+  await cluster.clock.advance(5_000);
+  systemd.outage(true);
+  await cluster.begin({ units: [service('new', 'v1', down)], defaults });
+  await cluster.clock.advance(2_000);
+  expect([...(await cluster.snapshot()).units.keys()]).toEqual([]);
+  systemd.outage(false);
+  expect(await cluster.rollout()).toMatchObject({ state: 'done' });
+  expect(await cluster.programs()).toEqual({ new: 'v1' });
+});
