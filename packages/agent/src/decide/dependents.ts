@@ -154,7 +154,7 @@ function obstacleOf(
     const hasSucceeded = isDone && (jobResult ?? 'done') === 'done';
     return hasSucceeded || jobResult === skippedStartResult ? null : 'down';
   }
-  // Nobody else starts a unit that is only loaded, so each new version of a failed one gets a try.
+  // A loaded unit starts only through its dependents, so they try each new version of a failed one.
   const isNewer = answers > revision;
   if (isNewer && inputs.get(name)?.assignment?.isDisabled === true) return null;
   if (isNewer && restarts > 0 && jobResult === 'done') return 'held';

@@ -27,7 +27,7 @@ export function requestForLoaded(input: UnitInput, assignment: Assignment): RunR
     assignment.run === undefined && needsNewCredentials(assignment, checkpoint, loaded);
   if (wasLaunched && !(isRestartPending && hasOldCredentials))
     return request('stop', 'desired state is loaded');
-  // Whatever is running belongs to the destroyed unit, even if a timer or a person started it.
+  // A running process belongs to the destroyed unit, even if a timer or a person started it.
   if (!isSame) return request('stop', 'destroyed and submitted again');
   if (isStopRequested) return request('stop', 'stop requested');
   if (!hasOldCredentials) return noJob;

@@ -241,3 +241,10 @@ test('a service with Restart=always is a daemon, although a timer starts it', as
   await apply(...units(2));
   expect(peek('poll.service')?.startedWith).toContain('V=2');
 });
+
+test('the plan announces no restart of a slice that stays up', async () => {
+  const slice = (tasks: number) => launched('app.slice', `[Slice]\nTasksMax=${tasks}\n`);
+  await apply(slice(10));
+  const { changes } = await cluster.plan({ units: [slice(20)] });
+  expect(changes).toMatchObject([{ action: 'update', isRestarted: false }]);
+});

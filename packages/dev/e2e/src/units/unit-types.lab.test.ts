@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { sleeper } from '@muster/lab/cluster';
 import type { Cluster } from '@muster/lab/cluster';
-import { waitFor } from '@muster/lab/lab';
+import { untilText, waitFor } from '@muster/lab/lab';
 import { useSharedCluster } from '@muster/lab/testing/shared-cluster';
 import type { UnitWriteRequest } from '@muster/protocol/bodies';
 
@@ -201,14 +201,7 @@ test('a unit returns after a stop of its dependency that is too short to be seen
   const machine = await placeOf('above.service');
   await untilAgentsChecked();
   await cluster.lab.sh(machine, 'systemctl stop base.service; systemctl start base.service');
-  await waitFor(
-    'above.service to run',
-    async () => {
-      const saw = await systemdSays(machine, 'above.service');
-      return saw === 'active/running' ? { done: true, value: saw } : { done: false, saw };
-    },
-    30_000,
-  );
+  await untilText(() => systemdSays(machine, 'above.service'), 'active/running', 30_000);
   await cluster.destroy(['above.service', 'base.service']);
 });
 
@@ -239,14 +232,7 @@ test('systemd follows [Install]: a target starts the unit, and later no link is 
   expect(await systemdSays(machine, 'enabled.service')).toBe('inactive/dead');
 
   await sh('systemctl start wanting.target');
-  await waitFor(
-    'enabled.service to run',
-    async () => {
-      const saw = await systemdSays(machine, 'nickname.service');
-      return saw === 'active/running' ? { done: true, value: saw } : { done: false, saw };
-    },
-    30_000,
-  );
+  await untilText(() => systemdSays(machine, 'nickname.service'), 'active/running', 30_000);
   expect(await sh('systemctl show -P Id nickname.service')).toBe('enabled.service');
 
   await cluster.destroy(['enabled.service', 'wanting.target']);
