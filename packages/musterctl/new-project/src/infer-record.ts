@@ -88,7 +88,7 @@ export function inferRecord(request: ApplicationRequest, planned: TemplateReques
     ...planned.values,
     // A folder that 0.6.0 has stored lacks these lines, and --update adds them.
     ...Object.fromEntries(
-      ['backup', 'sharesMounts', ...mountValueNames].map((key) => [key, false]),
+      ['backup', 'sharesMounts', 'unlistedFiles', ...mountValueNames].map((key) => [key, false]),
     ),
     omitDev: planned.values['omitDev'] && settings.includes('--omit-dev'),
     migrate: execLinesOf(project, 'migrate')[0],

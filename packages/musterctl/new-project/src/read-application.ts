@@ -1,6 +1,7 @@
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { execLine } from './application-files.ts';
 import type { Application, Choices } from './application-files.ts';
+import { unlistedFilesMatcher } from './public-paths.ts';
 import { readBinary } from './read-binary.ts';
 import { readContainer } from './read-container.ts';
 import { readDjango } from './read-django.ts';
@@ -32,8 +33,8 @@ export async function readApplication(choices: Choices, terminal: Terminal): Pro
 }
 
 const php: Application = {
-  values: {},
-  parts: [],
+  values: { unlistedFiles: unlistedFilesMatcher },
+  parts: ['htaccess'],
   packages: ['php-fpm', 'caddy'],
   toExecLine: execLine,
   notes: [],

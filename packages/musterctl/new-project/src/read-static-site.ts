@@ -6,17 +6,20 @@ import { fillAngularPaths } from './angular-paths.ts';
 import { execLine, readPackageJson } from './application-files.ts';
 import type { Application, Choices } from './application-files.ts';
 import { findNodeFramework, readConfiguration } from './find-framework.ts';
+import { unlistedFilesMatcher } from './public-paths.ts';
 import { readNodeBuild } from './read-node-build.ts';
 
 /** Reads the values for the template `static`. */
 export async function readStaticSite(choices: Choices, terminal: Terminal): Promise<Application> {
   const plain = { parts: [], packages: ['caddy'], toExecLine: execLine, notes: [], warnings: [] };
   if (!choices.build) {
-    // A site that needs no build is published as it is, but only if `new` has detected it.
+    // A site that needs no build is served from its own folder, but only if `new` has detected it.
     const isWholeFolder = choices.isDetected === true && !hasBuild() && !existsSync('dist');
     const folder = isWholeFolder ? '.' : 'dist';
     const values = { folder, output: posix.join('..', folder), hasOutput: existsSync(folder) };
-    return { ...plain, values: { ...values, isWholeFolder } };
+    if (!isWholeFolder) return { ...plain, values };
+    const unlistedFiles = unlistedFilesMatcher;
+    return { ...plain, parts: ['htaccess'], values: { ...values, isWholeFolder, unlistedFiles } };
   }
 
   if (!hasBuild() && !choices.force) {

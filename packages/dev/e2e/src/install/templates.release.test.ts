@@ -84,7 +84,7 @@ const applications = {
     create: `cp -rL /usr/share/dokuwiki/. .; rm -rf inc/preload.php conf data
       cp -r /etc/dokuwiki conf; cp -r /var/lib/dokuwiki/data data; rm conf/*.auth.php
       echo '<?php $conf["savedir"] = "./data"; $conf["useacl"] = 0;' >conf/local.php
-      echo shipped words >data/pages/start.txt; echo '<?php echo "version 1";' >version.php`,
+      echo shipped words >data/pages/start.txt; echo 1 >VERSION; echo '<?php echo "version 1";' >version.php`,
     adapt: `sed -i 's/WRITABLE=data/WRITABLE=data conf/; s|^Check=/|Check=/doku.php|' units/*.service`,
     change: `${raise('version.php')}; echo other words >data/pages/start.txt`,
     page: '/version.php',
@@ -95,6 +95,7 @@ const applications = {
         expect(await get('/doku.php?id=notes&do=export_raw')).toBe('written words\n200');
         for (const path of ['/data/pages/notes.txt', '//data/pages/notes.txt', '/conf/local.php'])
           expect(await get(path, '--path-as-is')).toBe('403');
+        expect(await get('/VERSION')).toBe('404');
         expect(await get('/.musterignore')).toBe('403');
         expect(await get('/.well-known/webfinger')).not.toBe('403');
         expect(await get('/.well-known/.env')).toBe('403');

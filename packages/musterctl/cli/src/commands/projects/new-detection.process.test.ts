@@ -1,5 +1,6 @@
-import { appendFileSync, existsSync, readFileSync } from 'node:fs';
+import { appendFileSync, existsSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
+import { recordFileName } from '@muster/new-project/application-inputs';
 import { writeFiles } from '@muster/project-files/testing/write-files';
 import type { Files } from '@muster/project-files/testing/write-files';
 import { useCliCluster } from '../../testing/cli-cluster.ts';
@@ -245,3 +246,28 @@ test('at the top of a workspace, its applications are named', async () => {
   expect(ended.status).toBe(2);
   expect(ended.err.match(/\(cd .*/g)).toEqual(['(cd apps/web && musterctl new)']);
 });
+
+test.each([
+  ['index.html', 'web@', 'units/Caddyfile'],
+  ['index.php', 'web', 'units/server/Caddyfile'],
+])(
+  'a folder with %s gets a list of public files, also by --update',
+  async (index, unit, config) => {
+    await runNew({ [index]: '', 'private/.htaccess': 'Require all denied' });
+    const paths = [`units/shop-${unit}.service`, config, '.musterignore'];
+    const current = paths.map(read);
+    expect(startOf(unit)).toMatch(/^bash \/srv\/shop-htaccess \/srv\/shop /);
+    expect(read(config)).toContain('@unlisted {');
+
+    // The files of 0.7.0 lack these lines.
+    const record = `units/${recordFileName}`;
+    const lines =
+      /bash \/srv\/shop-htaccess \S+ |^\n?\t# Visitors get[^]*?\t\}\n|^.*(?:@unlisted|@closed|htaccess\.sh|!\.htaccess|"unlistedFiles").*\n/gm;
+    const old = [...paths, record].map((name) => [name, read(name).replace(lines, '')]);
+    writeFiles(cli().dir, Object.fromEntries(old));
+    rmSync(path.join(cli().dir, 'units/scripts'), { recursive: true });
+    expect(await run('new', '--update')).toMatchObject({ status: 0 });
+    expect(paths.map(read)).toEqual(current);
+    await expectCleanLint();
+  },
+);
