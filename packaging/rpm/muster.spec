@@ -13,12 +13,12 @@ License: Apache-2.0
 AutoReqProv: no
 # Distributions agree on the names of libraries, but not on those of their packages.
 Requires: libc.so.6(GLIBC_2.34)(64bit), libgcc_s.so.1()(64bit), libstdc++.so.6()(64bit)
-Requires: libatomic.so.1()(64bit), libnss_systemd.so.2()(64bit), systemd, (dbus or dbus-1)
+Requires: libatomic.so.1()(64bit), libnss_systemd.so.2()(64bit), systemd, (dbus or dbus-1), nftables
 Requires(pre): systemd, coreutils, grep, sed
 Requires(post): systemd, /usr/bin/systemd-sysusers, grep
 Requires(preun): systemd, coreutils, gawk, grep
 Recommends: /usr/bin/curl, ca-certificates, (iproute or iproute2)
-Suggests: e2fsprogs, git, haproxy >= 2.6, nftables, openssh-clients, restic, rsync, wireguard-tools
+Suggests: e2fsprogs, git, haproxy >= 2.6, openssh-clients, restic, rsync, wireguard-tools
 
 %description
 muster runs systemd units across a cluster of machines. This package has

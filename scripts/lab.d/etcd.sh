@@ -94,11 +94,13 @@ verb_etcd() {
 }
 
 verb_etcdctl() {
-  local tls options=()
+  local tls
   etcd_number "${1:-}"
+  is_installed || verb_net etcdctl --endpoints="$(member_url "$K")" "${@:2}"
   tls=$DATA/m$K/tls
-  if is_installed; then options=(--cacert="$tls/etcd-ca.pem" --cert="$tls/etcd-cert.pem" --key="$tls/key.pem"); fi
-  verb_net etcdctl --endpoints="$(member_url "$K")" ${options[@]+"${options[@]}"} "${@:2}"
+  # The server's firewall may close etcd's port to the lab's own network.
+  exec nsenter --net="$RUN/m$K/net" -- etcdctl --endpoints="$(member_url "$K")" \
+    --cacert="$tls/etcd-ca.pem" --cert="$tls/etcd-cert.pem" --key="$tls/key.pem" "${@:2}"
 }
 
 verb_endpoints() {

@@ -61,6 +61,8 @@ installed_form() {
   for pid in "${pids[@]}"; do wait "$pid"; done
   installed_step 1 musterctl init --address "$(machine_address 1)"
   mapfile -t tokens < <(grep -o 'muster1_\w*' "$RUN/m1/setup")
+  # Tests expect units to stay where they are after a machine has joined or returned.
+  installed_step 1 sh -c '! musterctl cluster | grep -q rebalance=auto || musterctl cluster set rebalance=manual'
   for ((i = 2; i <= COUNT; i++)); do
     role=worker
     if ((i <= SERVERS)); then role=server; fi

@@ -10,8 +10,9 @@ SYSTEM_HA_PACKAGES=(patroni python3-etcd postgresql keepalived restic curl iputi
 # Roots of other recipes may belong to other checkouts. They are removed after this many unused days.
 SYSTEM_UNUSED_DAYS=14
 
-# Prints the arguments of debootstrap. The release's Node.js is for units, and libatomic1 for muster's
-# own. Bare systems have neither Node.js nor etcd: they are for testing packages.
+# Prints the arguments of debootstrap. The release's Node.js is for units, and muster's .deb depends
+# on libatomic1 and nftables. Bare systems have neither Node.js nor etcd: they are for testing
+# packages.
 system_recipe() {
   if [[ $1 == ha ]]; then
     system_recipe trixie
@@ -19,7 +20,7 @@ system_recipe() {
     return
   fi
   if [[ $1 == bare-* ]]; then
-    printf '%s\n' --variant=minbase --include=systemd,systemd-sysv,dbus,libnss-systemd,libatomic1 "${1#bare-}"
+    printf '%s\n' --variant=minbase --include=systemd,systemd-sysv,dbus,libnss-systemd,libatomic1,nftables "${1#bare-}"
     return
   fi
   if [[ $1 == podman ]]; then

@@ -103,6 +103,8 @@ install_cluster() {
   local init join
   init="musterctl init --address $(address_of 1)"
   token=$(on 1 -n "$init || $init" | grep -o 'muster1_.*' | sed -n 2p)
+  # The scenarios reach units from outside, count the tables of nftables, and expect no moves.
+  on 1 -n 'musterctl cluster set firewall=off && musterctl cluster set rebalance=manual' >/dev/null
   has_worker || return 0
   join="musterctl join --wait 10m $(address_of 1) $token"
   on 2 -n "$join || $join"

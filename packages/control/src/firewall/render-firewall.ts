@@ -1,5 +1,4 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
-import { isPublicAddress, publicAddressWarning } from '@muster/core/model/firewall';
 import type { Machine } from '@muster/core/model/machine';
 import type { PortClaim } from '@muster/core/options/ports';
 import { firewallPortsOf } from '@muster/core/options/public-ports';
@@ -40,15 +39,10 @@ function word({ port, protocol }: PortClaim): string {
 }
 
 /** Returns a function that warns of a unit's ports that outsiders reach, although nobody chose so. */
-export function openPortWarner({ firewall, machines }: ClusterSnapshot) {
-  const [exposed] = [...(firewall?.isOn === undefined ? machines.values() : [])].flatMap(
-    ({ hostname, addresses = [] }) =>
-      addresses.filter(isPublicAddress).map((address) => publicAddressWarning(hostname, address)),
-  );
+export function openPortWarner({ firewall }: ClusterSnapshot) {
   return (unit: string, text: string | undefined): string[] => {
-    if (exposed === undefined && firewall?.isOn !== true) return [];
-    const { closed, hasAutoPort, unknown } = firewallPortsOf(unit, text);
-    if (exposed !== undefined) return closed.length > 0 || hasAutoPort ? [exposed] : [];
+    if (firewall?.isOn !== true) return [];
+    const { unknown } = firewallPortsOf(unit, text);
     return unknown.map(
       (line) => `the firewall leaves ${line} open: name the machine's port, as in 8080:80`,
     );

@@ -2,7 +2,7 @@ import type { Origin, Revision } from './unit.ts';
 
 /** Stored under `firewall`. */
 export interface FirewallSettings {
-  /** Absent until somebody chooses. The firewall is then off, and public addresses get a warning. */
+  /** Absent until `init` or an operator chooses. It is then off, and a public address is a problem. */
   readonly isOn?: boolean | undefined;
   /** The networks that reach the closed ports, besides the cluster's machines. */
   readonly allow: readonly string[];
@@ -18,8 +18,4 @@ const privateIpv4 =
 /** Whether an IP address is outside the ranges of RFC 1918, 3927 and 6598, or within 2000::/3. */
 export function isPublicAddress(address: string): boolean {
   return address.includes(':') ? /^[23][\da-f]{3}:/i.test(address) : !privateIpv4.test(address);
-}
-
-export function publicAddressWarning(hostname: string, address: string): string {
-  return `${hostname} has the public address ${address}, where anyone may reach the ports of units: run "musterctl cluster set firewall=on", or set firewall=off if they are closed otherwise`;
 }

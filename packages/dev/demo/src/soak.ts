@@ -132,7 +132,6 @@ export function soak(minutes: number): Scene {
   return async function* (stage: Stage, customers: Customers): AsyncGenerator<Row> {
     await stage.type('musterctl updates set settle=5s');
     await stage.type('musterctl cluster set rebalance=auto');
-    await stage.type('musterctl cluster set firewall=on --yes');
     const until = performance.now() + minutes * 60_000;
     // The package rollout comes first, because it reboots the machine whose musterd is followed.
     yield* goodUpdate(stage, customers);

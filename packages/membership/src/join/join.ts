@@ -26,7 +26,6 @@ import {
   checkPortIsFree,
   configuredAddress,
   parseExternalEtcd,
-  warnOfPublicAddress,
 } from '../setup/checks.ts';
 import { connectToEtcd } from '../setup/connection.ts';
 import {
@@ -200,7 +199,6 @@ async function enrol(setup: Setup, request: TokenRequest, change?: KeyChange): P
   if (!isMachineRole(role) || !isEtcdLocation(details)) {
     throw new SetupError('the server has not said where etcd is; install the same version on both');
   }
-  if (details['isFirewallChosen'] === false) warnOfPublicAddress(setup);
   step('saving the certificates');
   await (change?.install(credentials) ?? saveCertificates(state, credentials));
   const membership: Membership = {

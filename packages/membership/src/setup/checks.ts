@@ -2,14 +2,12 @@ import { createServer, isIP, SocketAddress } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { resolve } from 'node:path';
 import type { InitRequest } from '@muster/core/interfaces/setup';
-import { isPublicAddress, publicAddressWarning } from '@muster/core/model/firewall';
 import { InvalidInputError, errorCodeOrText } from '@muster/core/runtime/errors';
 import { etcdEndpointFormat } from '@muster/host/config/config-values';
 import { hostAndPort, ports } from '@muster/host/config/membership';
 import type { EtcdConnectionConfig } from '@muster/host/config/membership';
 import { isOwnAddress } from '@muster/host/config/own-address';
 import { readMachineAddress } from '@muster/host/machine/facts';
-import { readOwnAddresses } from '@muster/network/firewall/firewall-host';
 import {
   installedEtcdVersion,
   minorVersionOf,
@@ -59,12 +57,6 @@ function ownAddresses(withLoopback: boolean): string[] {
     .flatMap((addresses) => addresses ?? [])
     .filter(({ internal, scopeid }) => (withLoopback || !internal) && !scopeid)
     .map(({ address }) => address);
-}
-
-/** Call it if nobody has turned the cluster's firewall on or off. */
-export function warnOfPublicAddress({ facts, note }: Setup): void {
-  const address = readOwnAddresses().find(isPublicAddress);
-  if (address !== undefined) note(`warning: ${publicAddressWarning(facts.hostname, address)}`);
 }
 
 /** Returns why this machine cannot listen on the service's port, or null if it can. */

@@ -25,8 +25,8 @@ import {
   configuredAddress,
   defaultAddress,
   parseExternalEtcd,
-  warnOfPublicAddress,
 } from './checks.ts';
+import { applyClusterDefaults } from './cluster-defaults.ts';
 import { connectToEtcd } from './connection.ts';
 import type { EtcdConnection } from './connection.ts';
 import {
@@ -108,6 +108,7 @@ async function found(
       'this etcd has a cluster already; run "musterctl token create server" on one of its machines, and "musterctl join" here',
     );
   }
+  await applyClusterDefaults(setup, registry.units, { etcd, origin: founder.origin });
   await stopMusterd(setup);
   await removeOtherClusterState(setup, clusterId);
   const own = { role: 'server', machine: facts.id, address, by: 'init' } as const;
@@ -178,8 +179,7 @@ async function invite(setup: Setup, membership: Membership): Promise<void> {
   const { facts, say, step } = setup;
   const { address, etcd } = membership;
   step('creating the tokens');
-  const { access, units } = (await connectToEtcd(setup, membership)).registry;
-  if ((await units.cluster()).snapshot().firewall?.isOn === undefined) warnOfPublicAddress(setup);
+  const { access } = (await connectToEtcd(setup, membership)).registry;
   const wanted = { name: null, origin: originOf(setup) };
   const server = await createToken(access, { ...wanted, role: 'server' });
   const worker = etcd === null ? await createToken(access, { ...wanted, role: 'worker' }) : null;

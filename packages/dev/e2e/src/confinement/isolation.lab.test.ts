@@ -75,6 +75,9 @@ describe.each(labSystems)('network isolation on %s', (system) => {
     second = (await lab.machine(2)).address;
     const tokens = (await admin(`init --address ${first}`)).match(/muster1_\w+/g);
     joinCommand = `musterctl join ${first} ${tokens?.[1]}`;
+    // Isolation has to work without the firewall, which would refuse a machine that lacks nft.
+    await admin('cluster set firewall=off');
+    await admin('cluster set rebalance=manual');
     await admin(`limits set db ${quota} --ports 8000-8009`);
     await lab.sh(1, `${projectFiles()} musterctl apply --yes --project db /root/db`);
   });

@@ -81,7 +81,6 @@ test('without encryption, the link shows the payload of a route and a database',
     '/root/request': `${post()}?[1-100000] --rate 20/s -w '%{stderr}%{http_code}\\n' 2>/root/requests`,
     '/root/query': `echo "select 'secret-db.', pg_backend_pid() \\watch 0.05" | psql -At -h ${at(3)} -p 8432 -U postgres >/root/queries 2>&1`,
   });
-  await admin('cluster set firewall=on --yes');
   await admin(`apply --yes --project proxy ${units}/proxy`);
   await admin('apply --yes --project app /root/app');
   await admin('backup /root/backup');

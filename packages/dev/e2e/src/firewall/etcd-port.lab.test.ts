@@ -51,7 +51,6 @@ afterAll(() => lab.down());
 
 test('the port is closed in a running cluster, and no unit restarts', async () => {
   cluster = await Cluster.up(4, { servers: 3, system: 'podman' }, lab);
-  await admin('cluster set firewall=on');
   await admin('cluster set firewall-etcd=open');
   await cluster.launch(units.map((name) => sleeper(name)));
   before = await cluster.running(units);

@@ -30,8 +30,10 @@ const askUdp = (address: string): string[] => [
 
 afterAll(() => lab.down());
 
-test('without the setting all ports are open, and a public address gets a warning', async () => {
+test('init turns it on, and with firewall=off all ports are open', async () => {
   cluster = await Cluster.up(2, { ...longLease, servers: 1, system: 'podman' }, lab);
+  expect(await admin('cluster')).toContain('firewall=on firewall-etcd=closed');
+  await admin('cluster set firewall=off');
   await lab.net('ip', 'address', 'add', '2001:db8::99/64', 'dev', 'br0', 'nodad');
   for (const machine of [1, 2])
     await lab.sh(
@@ -51,9 +53,7 @@ test('without the setting all ports are open, and a public address gets a warnin
     `set -e; systemctl enable --now host; cd /root/www; mkdir bin; cp /bin/busybox bin
     tar -c . | podman import -q --change 'CMD=["/bin/busybox","httpd","-f"]' - localhost/box`,
   );
-  expect(await admin('apply --yes --project app /root/app')).toMatch(
-    /has the public address 2001:db8::.*firewall=on/,
-  );
+  await admin('apply --yes --project app /root/app');
   await untilText(async () => (await outside()).join(), ports.join());
   expect(await lab.net(...askUdp(cluster.at(1).address))).toBe('udp');
 });
@@ -85,7 +85,6 @@ test('turning it on lists the ports, and then closes them to outsiders only', as
   expect(
     await lab.sh(1, `podman exec systemd-box /bin/busybox wget -T 20 -qO- http://${address}:8001/`),
   ).toBe('page');
-  expect(await admin('plan --project app /root/app')).not.toContain('public address');
 });
 
 test("firewall-etcd= opens and closes etcd's port", async () => {

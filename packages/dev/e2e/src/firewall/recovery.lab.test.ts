@@ -3,13 +3,13 @@
 // suite: nightly
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { resolve } from 'node:path';
-import { portsOpenToOutsider } from '@muster/lab/fixtures/outsider';
+import { listeningPorts, portsOpenToOutsider } from '@muster/lab/fixtures/outsider';
 import { putFiles } from '@muster/lab/fixtures/podman-cluster';
 import { PostgresLab, postgresExample } from '@muster/lab/fixtures/postgres';
 import { Lab, longLease, untilText } from '@muster/lab/lab';
 import { sequenceIn } from '@muster/lab/testing/sequence';
 
-// Three servers with the firewall on.
+// Three servers with the firewall that `init` has turned on.
 
 jest.setTimeout(1_200_000);
 
@@ -35,8 +35,8 @@ afterAll(() => lab.down());
 test('replicated PostgreSQL hands over, and outsiders reach none of its ports', async () => {
   pg = await PostgresLab.up(lab, 3, { ...longLease, servers: 3, binds: [units] });
   const ports = [8008, 8379, 8380, 8432, 8433];
-  expect(await portsOpenToOutsider(lab, at(1), ports)).toEqual(ports);
-  await pg.sh('musterctl cluster set firewall=on --yes');
+  expect(await listeningPorts(lab, 1)).toEqual(expect.arrayContaining(ports));
+  expect(await portsOpenToOutsider(lab, at(1), ports)).toEqual([]);
   await pg.untilHealthy();
   const old = await pg.primary();
   await pg.sh(`musterctl restart ${await pg.instanceOn(old, 'pg-db@')}`);

@@ -99,6 +99,8 @@ test('init takes over the data of --dev, even if it is killed after each step', 
   expect(await ports(1)).toBe(`${address}:7450 ${address}:7451 ${address}:7452`);
   expect(await lab.sh(1, 'musterctl list-units')).toMatch(/idle\.service.*running/);
   expect(await pidOf(1, 'idle')).toBe(firstPid);
+  // The services of this lab cannot load rules, so the firewall is left undecided.
+  expect(await lab.sh(1, 'musterctl cluster')).not.toContain('firewall=');
 });
 
 test('a worker joins and runs units, but cannot change the cluster', async () => {

@@ -1,5 +1,6 @@
 import { copyFile } from 'node:fs/promises';
 import { untilText } from '@muster/lab/lab';
+import { keepUnitsInPlace } from '@muster/lab/fixtures/fresh-machines';
 import type { Lab, MachineStatus } from '@muster/lab/lab';
 
 /** The key of age whose bytes are all 0x42. */
@@ -30,6 +31,7 @@ export class RestoreLab {
     };
     await Promise.all(roles.map((_, i) => install(i + 1)));
     const [server, worker] = (await lab.sh(1, 'musterctl init')).match(/muster1_\w+/g) ?? [];
+    await keepUnitsInPlace(lab, 1);
     for (const [i, role] of roles.entries()) {
       if (i === 0 || role === 'none') continue;
       await lab.sh(i + 1, `musterctl join ${made.at(1).address} ${{ server, worker }[role]}`);

@@ -44,9 +44,10 @@ export class Laptop {
     await sh(`chmod 755 .; mkdir -p home/bin; ssh-keygen -qt ed25519 -N '' -f home/key`, directory);
     const up = async (): Promise<void> => {
       await lab.up(machines, { system, etcd: 0, netAdmin: true, storage, binds: [directory] });
-      // The lab adds this library for `dpkg --install`. A minimal Debian lacks it.
+      // The lab adds these for `dpkg --install`. A minimal Debian lacks them.
       if (system.startsWith('bare-'))
-        for (let each = 1; each <= machines; each++) await lab.sh(each, 'dpkg --purge libatomic1');
+        for (let each = 1; each <= machines; each++)
+          await lab.sh(each, 'dpkg --purge libatomic1 nftables');
       await mirrorDebian(
         lab,
         directory,

@@ -1,4 +1,4 @@
-// lab: 200 s
+// lab: 220 s
 // needs: root:bare-trixie sshd curl
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { listeningPorts, portsOpenToOutsider } from '@muster/lab/fixtures/outsider';
@@ -19,6 +19,8 @@ const enableUfw = (machine: number) =>
     `set -e; DEBIAN_FRONTEND=noninteractive apt-get -qy --no-install-recommends install ufw
     ufw allow 22,22222/tcp; ufw --force enable`,
   );
+/** The ports of each machine that an outsider reaches in the cluster that `setup` has made. */
+const openAfterSetup: number[][] = [];
 
 afterAll(() => lab.down());
 afterAll(() => laptop.remove());
@@ -124,7 +126,8 @@ test("an outsider reaches only ssh, the proxy and muster, also if a unit declare
     const ports = await listeningPorts(lab, machine);
     listening.push(...ports.filter((port) => port !== 22_222));
     const expected = machine === 2 ? [80, 443, 7450, 22_222] : [22, 80, 443, 7450];
-    expect(await portsOpenToOutsider(lab, address, ports)).toEqual(expected);
+    openAfterSetup.push(await portsOpenToOutsider(lab, address, ports));
+    expect(openAfterSetup.at(-1)).toEqual(expected);
   }
   expect(listening).toContain(7452);
   expect(Math.max(...listening)).toBeGreaterThanOrEqual(20_000);
@@ -142,4 +145,29 @@ test('running it again leaves the settings and processes alone', async () => {
   expect(await onAll(state)).toEqual(before);
   expect(before.join()).not.toContain('muster-firewall');
   expect(await laptop.sh('musterctl cat proxy')).toContain('CheckRestartSec=41s');
+});
+
+test("a cluster from init and join has the same open ports, apart from the proxy's", async () => {
+  for (const machine of [3, 2, 1]) await lab.sh(machine, 'musterctl leave --force --yes');
+  const { machines } = await lab.status();
+  const said = await lab.sh(1, `musterctl init --address ${machines[0]?.address}`);
+  const [asServer = '', asWorker = ''] = said.match(/musterctl join .*/g) ?? [];
+  await lab.sh(2, asServer);
+  await lab.sh(3, asWorker);
+  await lab.sh(
+    1,
+    `cd /root
+    printf '[Service]\\nExecStart=node -e "%s"\\n[X-Fleet]\\nGlobal=yes\\nPorts=8040\\n' 'net.createServer().listen(8040)' >admin.service
+    musterctl start admin.service`,
+  );
+
+  const open: number[][] = [];
+  for (const { machine, address } of machines) {
+    await untilText(async () => (await listeningPorts(lab, machine)).join(), /\b8040\b/);
+    open.push(await portsOpenToOutsider(lab, address, await listeningPorts(lab, machine)));
+  }
+  expect(open).toEqual(
+    openAfterSetup.map((ports) => ports.filter((port) => port !== 80 && port !== 443)),
+  );
+  expect(await lab.sh(1, 'musterctl cluster')).toContain('rebalance=auto');
 });
