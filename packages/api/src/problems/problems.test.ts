@@ -39,6 +39,26 @@ describe('machines', () => {
     expect(await problems()).toEqual([]);
   });
 
+  test('public addresses are a problem until the firewall and encryption are chosen', async () => {
+    const codes = async () => (await problems()).map(({ code }) => code);
+    const { policy } = made.api.cluster.units;
+    const origin = { by: 'kim', at: 0 };
+    for (const machine of [0, 1])
+      made.setMachine(machine, { address: '10.0.0.1', addresses: ['10.0.0.1'] });
+    expect(await codes()).toEqual([]);
+    made.setMachine(0, { addresses: ['192.0.2.1'] });
+    expect(await codes()).toEqual(['firewall-undecided']);
+    made.setMachine(1, { addresses: ['192.0.2.2'] });
+    expect(await codes()).toEqual(['firewall-undecided', 'encryption-undecided']);
+
+    const off = { isOn: false, chosenAt: 1, stage: 'off', peers: [], origin } as const;
+    await policy.writeFirewall({ isOn: false, allow: [], origin }, 0);
+    await policy.writeEncryption({ ...off, refusal: ['no UDP'] }, 0);
+    expect(await problems()).toMatchObject([{ code: 'encryption-undecided', why: 'no UDP' }]);
+    await policy.writeEncryption(off, made.api.cluster.store.revision);
+    expect(await codes()).toEqual([]);
+  });
+
   test('another rebooter is named once updates are on, and Zincati even before', async () => {
     const otherRebooters = ['unattended-upgrades', 'zincati.service'];
     for (const machine of [0, 1])

@@ -27,6 +27,7 @@ import {
 } from './container-problems.ts';
 import { findUncheckedStarts, findUnitsAwaitingRestore } from './empty-start-problems.ts';
 import { findExpiringMachineCerts, findExpiringTokens } from './expiry-problems.ts';
+import { findUndecidedEncryption, findUndecidedFirewall } from './exposure-problems.ts';
 import { findLostBundles, findUnderReplicatedBundles } from './file-problems.ts';
 import { markConsequences } from './consequences.ts';
 import { findHangingTimerJobs } from './hanging-jobs.ts';
@@ -227,6 +228,8 @@ const finders: Readonly<Record<ClusterProblemCode, ProblemFinder>> = {
   'data-start-unchecked': findUncheckedStarts,
   'data-copy-newer': findNewerDataCopies,
   'files-few-copies': findUnderReplicatedBundles,
+  'firewall-undecided': findUndecidedFirewall,
+  'encryption-undecided': findUndecidedEncryption,
   'certificate-expiring': findExpiringMachineCerts,
   'token-expiring': findExpiringTokens,
   'backup-failing': findFailingBackups,

@@ -76,6 +76,8 @@ export const clusterProblemCodes = [
   'data-start-unchecked',
   'data-copy-newer',
   'files-few-copies',
+  'firewall-undecided',
+  'encryption-undecided',
   'certificate-expiring',
   'token-expiring',
   'backup-failing',

@@ -197,6 +197,11 @@ const problemCases: Readonly<Record<string, Change>> = {
     machine({ firewallProblem: 'no nft' }),
   ),
   'encryption-failing': machine({ tunnel: { problem: 'no module' } }),
+  'firewall-undecided': machine({ addresses: ['192.0.2.1'] }),
+  'encryption-undecided': all(
+    machine({ addresses: [] }),
+    record('machines', other, { addresses: [] }),
+  ),
   'ufw-drops-proxy': machine({ ufwClosedPorts: [{ port: 80, exceptFrom: [] }] }),
   'ufw-drops-containers': machine({ ufwDropsContainers: true }),
   'api-unreachable': all(
