@@ -56,17 +56,14 @@ export async function askServer<T>(server: Host, ...args: readonly string[]): Pr
   return answer;
 }
 
-/** Turns the firewall on, unless somebody has turned it off since an interrupted run. */
+/**
+ * Waits until the firewall is in force, unless somebody has turned it off since an interrupted run.
+ * `init` goes on without rules that it cannot load, but the plan of setup has promised them.
+ */
 export async function closePorts(server: Host, step: StepReporter): Promise<void> {
   const { firewall } = await askServer<{ firewall: FirewallBody }>(server, 'cluster');
   if (firewall.isOn === false) return;
   await server.change('turn-on-firewall', { onLine: step(server, 'turning on the firewall') });
-}
-
-/** Leaves the setting alone if somebody has changed the cluster since an interrupted run. */
-export async function turnOnRebalancing(server: Host): Promise<void> {
-  const { origin } = await askServer<SchedulerPolicyBody>(server, 'cluster');
-  if (origin === null) await askServer(server, 'cluster', 'set', 'rebalance=auto');
 }
 
 /** In a cluster that encrypts already, this waits for the probes of new hosts. */
@@ -119,6 +116,7 @@ export async function readSettings(
     packages: [...new Set([...packages, ...(isEncrypted ? tunnelPackages : [])])],
     isEncrypted,
     leavesEtcdOpen: firewall.isOn === true && firewall.closesEtcd == null,
+    isEncryptionRefused: encryption.refusal.length > 0,
     isEncryptionTurnedOff: encryption.isOn === false && encryption.refusal.length === 0,
   };
 }

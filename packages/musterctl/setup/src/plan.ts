@@ -44,6 +44,8 @@ export interface ClusterFacts {
   readonly leavesEtcdOpen?: boolean;
   /** The cluster has `encryption=off` by choice, and not by default. */
   readonly isEncryptionTurnedOff?: boolean;
+  /** The last `encryption=on` has failed its test of the tunnel. */
+  readonly isEncryptionRefused?: boolean;
   /** The IDs of the machines that can still take a package update back. */
   readonly soaking?: readonly string[];
   /** The releases of the machines' operating systems, as far as they are known. */

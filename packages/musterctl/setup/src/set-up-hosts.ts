@@ -1,5 +1,4 @@
 import { messageOf, tryOrNull } from '@muster/core/runtime/errors';
-import { manualPage } from '@muster/core/runtime/manual';
 import { escapeControls } from '@muster/core/text/printable';
 import { caFingerprintOf } from '@muster/trust/keys';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
@@ -12,7 +11,12 @@ import { askYesOrNo, confirm } from '@muster/cli-base/output/confirm';
 import type { ConfirmOptions } from '@muster/cli-base/output/confirm';
 import { formatTable } from '@muster/cli-base/output/table';
 import { assertStorageHasNoCluster } from './check-new-storage.ts';
-import { defaultEncryptionLines, encryptsByDefault, tryEncryption } from './default-encryption.ts';
+import {
+  declineEncryption,
+  defaultEncryptionLines,
+  encryptsByDefault,
+  joinEncrypted,
+} from './default-encryption.ts';
 import {
   askServer,
   closePorts,
@@ -22,7 +26,6 @@ import {
   readCluster,
   rememberPackages,
   runUfw,
-  turnOnRebalancing,
 } from './host-steps.ts';
 import type { StepReporter } from './host-steps.ts';
 import { installEverywhere, leftOutWarnings } from './install-packages.ts';
@@ -74,12 +77,6 @@ interface CheckedNetwork {
   readonly isNetworkOpen: boolean;
 }
 
-interface Outcome {
-  /** Whether visitors can reach the cluster. */
-  readonly isReachable: boolean;
-  readonly isEncrypted: boolean;
-}
-
 /** A host, and the commands that add the rules which its ufw lacks. */
 type MissingUfwRules = PlannedHost & { readonly commands: readonly string[] };
 
@@ -94,20 +91,19 @@ export async function setUpHosts(
   const network = await confirmPlanAndOpenNetwork(setup);
   const leftOut = await installEverywhere(setup, machinesAt(setup, network.address));
 
-  const outcome = await formCluster(setup, network).finally(() =>
+  const isReachable = await formCluster(setup, network).finally(() =>
     warn(context, leftOutWarnings(leftOut, setup.hosts)),
   );
-  context.terminal.print(closingLines(setup, outcome).join('\n'));
+  context.terminal.print(closingLines(setup, isReachable).join('\n'));
 }
 
-/** Creates or extends the cluster. */
+/** Creates or extends the cluster. Returns whether visitors can reach it. */
 async function formCluster(
   setup: Setup,
   { address, isNetworkOpen }: CheckedNetwork,
-): Promise<Outcome> {
-  const { context, options, hosts, first, cluster, newPackages, step } = setup;
+): Promise<boolean> {
+  const { context, options, hosts, first, newPackages, step } = setup;
   const founds = first.step === 'init';
-  let isEncrypted = cluster.isEncrypted === true || options.settings.encrypts === true;
 
   if (founds) {
     const { backup } = options.settings;
@@ -115,16 +111,18 @@ async function formCluster(
       await assertStorageHasNoCluster(first.host, backup);
     await initOn(first.host, address, step);
     await closePorts(first.host, step);
-    await turnOnRebalancing(first.host);
   }
 
   if (newPackages.length > 0) await rememberPackages(first.host, newPackages);
+  if (options.settings.encrypts === false) await declineEncryption(first.host);
 
-  try {
+  const joinAll = async (): Promise<void> => {
     for (const { host, role } of hosts.filter((each) => each.step === 'join'))
       await joinOn(host, { role, address, server: first.host }, step);
+  };
+  try {
+    await (encryptsByDefault(setup, address) ? joinEncrypted(setup, joinAll) : joinAll());
     // The proxy ends the creation, after which a second run would not apply the default.
-    if (encryptsByDefault(setup, address)) isEncrypted = await encryptOrWarn(setup);
     if (founds) await deployProxy(first.host, step);
   } catch (error) {
     // The login keeps a later run with other hosts from starting a second cluster.
@@ -142,16 +140,7 @@ async function formCluster(
   await changeSettings(setup);
 
   const isPortTaken = hosts.some((host) => host.step === 'join' && host.takenPorts.length > 0);
-  return { isReachable: isNetworkOpen && !isPortTaken && closed.length === 0, isEncrypted };
-}
-
-/** Returns whether the traffic is encrypted. */
-async function encryptOrWarn(setup: Setup): Promise<boolean> {
-  const failure = await tryEncryption(setup);
-  if (failure === null) return true;
-  const remedy = 'The cluster works without it. Correct this, and run setup with --encryption.';
-  setup.context.terminal.printError(`warning: ${failure}\n  ${remedy}`);
-  return false;
+  return isNetworkOpen && !isPortTaken && closed.length === 0;
 }
 
 /** Makes the planned changes, and lists what is still not set up. */
@@ -305,7 +294,9 @@ function printPlan(
 
 async function confirmChanges(setup: Setup): Promise<void> {
   const { context, options, source, hosts, settingChanges } = setup;
-  if (settingChanges.length > 0 || hosts.some((host) => changesOf(host, source).length > 0))
+  const encrypts = setup.candidates.some((address) => encryptsByDefault(setup, address));
+  const changesHosts = hosts.some((host) => changesOf(host, source).length > 0);
+  if (settingChanges.length > 0 || encrypts || changesHosts)
     await confirm(context.terminal, options, 'Make these changes?');
 }
 
@@ -367,13 +358,11 @@ export function warn({ terminal }: CommandContext, warnings: readonly string[]):
   for (const warning of warnings) terminal.printError(`warning: ${escapeControls(warning)}`);
 }
 
-function closingLines({ hosts, first }: Setup, { isReachable, isEncrypted }: Outcome): string[] {
-  const clearText = `Traffic between machines is not encrypted without --encryption: see ${manualPage('docs/guides/networking.md')}`;
+function closingLines({ hosts, first }: Setup, isReachable: boolean): string[] {
   const doubt = 'but visitors may not get through: see the warnings above.';
   if (first.step === 'init')
     return [
       `${isReachable ? 'The cluster is ready.' : `The cluster runs, ${doubt}`} Next: "musterctl new" and "musterctl apply units".`,
-      ...(isEncrypted ? [] : [clearText]),
     ];
   const replacements = hosts
     .filter(({ replaces }) => replaces !== null)

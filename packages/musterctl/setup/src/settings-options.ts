@@ -27,7 +27,7 @@ export interface WantedSettings {
   readonly backup?: ResticEnv;
   readonly webhook?: { readonly url: string; readonly format: string | undefined };
   readonly updateWindow?: string;
-  /** False for `--no-encryption`, which only keeps a new cluster from getting it by default. */
+  /** False for `--no-encryption`, which leaves a cluster that encrypts already as it is. */
   readonly encrypts?: boolean;
   /** The cluster encrypts already, and hosts join it. */
   readonly extendsEncryption?: true;
@@ -48,7 +48,7 @@ export function setupSettingFlags(): Option[] {
       'install OS updates in this window, such as 02:00/4h',
     ).argParser(parseWindow),
     new Option('--encryption', 'encrypt the traffic between the machines with WireGuard'),
-    new Option('--no-encryption', 'do not encrypt a new cluster on public addresses'),
+    new Option('--no-encryption', 'choose clear text between machines, also on public addresses'),
   ];
 }
 

@@ -21,7 +21,6 @@ test('setup --encryption installs WireGuard, also on a later host, and its rules
   );
   const said = await laptop.sh('musterctl setup --yes m1 --encryption');
   expect(said).toMatch(/Set up encryption: [^]*encryption=on/);
-  expect(said).not.toContain('not encrypted');
   expect(await laptop.sh('musterctl setup --yes --ufw m1 m2')).toContain('encryption=on');
   await untilText(() => lab.sh(2, 'wg show muster0 latest-handshakes'), /\s[1-9]\d+$/);
   expect(await lab.sh(2, 'dpkg -l')).not.toContain('linux-image');

@@ -74,7 +74,7 @@ test('a plain setup encrypts, and a capture on the link shows no payload', async
   const said = await laptop.onTerminal('musterctl setup m1 m2 m3');
 
   expect(said).toMatch(/Set up encryption, because[^]*running apt \(\d+ s\)[^]*cluster is ready/);
-  expect(said).not.toMatch(/warning|not encrypted|Reading package lists|Unpacking/);
+  expect(said).not.toMatch(/warning|Reading package lists|Unpacking/);
   expect(await laptop.sh('musterctl cluster')).toContain('encryption=on');
   await deploySite();
   expect(await secretsOnLink(lab, untilServed, at(1))).toEqual([]);
@@ -109,22 +109,23 @@ test("status names the rules of Oracle's images, and its commands open the proxy
   await lab.sh(1, 'iptables -F');
 });
 
-test('with UDP blocked, the second run of an interrupted setup warns and succeeds', async () => {
+test('with UDP blocked, a single host that grows fails until the user chooses clear text', async () => {
   for (const machine of machines.toReversed())
     await lab.sh(machine, 'musterctl leave --force --yes');
   await lab.sh(
     3,
     `nft 'table inet provider { chain i { type filter hook input priority 0; udp dport 7453 drop; }; }'`,
   );
-  const setup = 'exec musterctl setup --yes --name second m1 m2 m3';
-  const killed = await laptop.try(setup, (line) => line.includes('turning on encryption'));
-  expect(killed).toMatchObject({ status: null });
+  expect(await laptop.sh('musterctl setup --yes --name second m1')).not.toContain('ncryption');
 
-  expect(await laptop.try(setup)).toMatchObject({
-    status: 0,
-    stdout: expect.stringMatching(/cluster is ready[^]*is not encrypted/),
-    stderr: expect.stringMatching(/warning: encryption could not be turned on[^]*UDP port 7453/),
-  });
+  const setup = 'musterctl setup --yes --name second m1 m2 m3';
+  const failure = { status: 1, stderr: expect.stringMatching(/--no-encryption[^]*UDP port 7453/) };
+  expect(await laptop.try(setup)).toMatchObject(failure);
+  expect(await laptop.try(setup)).toMatchObject(failure);
+  expect(await lab.sh(1, 'musterctl status')).toContain('clear text between public addresses');
+
+  await laptop.sh(`${setup} --no-encryption`);
+  await untilText(() => lab.sh(1, 'musterctl status'), /^(?![^]*clear text)/);
   await deploySite();
   expect(await secretsOnLink(lab, untilServed, at(1))).toEqual(['secret-page']);
   expect(await laptop.sh('musterctl setup m1 m2 m3')).not.toContain('Set up encryption');

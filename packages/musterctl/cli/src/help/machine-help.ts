@@ -7,7 +7,7 @@ const { encryption, ...otherSettings } = clusterSettings;
 export const setupHelp = {
   setup: {
     details:
-      "It uses this system's ssh, checks all hosts, and shows a plan. It installs muster, HAProxy, nftables and rsync, runs init and join, and logs you in. A new cluster gets the firewall, the proxy and rebalance=auto. If it has several hosts on public addresses, it also gets encryption, unless you pass --no-encryption. Run it again to finish an interrupted run, to add hosts, or to upgrade them. The cluster remembers the packages of --install for later hosts. --certificates, --backup, --webhook, --updates and --encryption also work on a cluster that exists, whose roles and other settings stay as they are. Unless musterctl comes from npm or a checkout, it needs --package.",
+      "It uses this system's ssh, checks all hosts, and shows a plan. It installs muster, HAProxy, nftables and rsync, runs init and join, and logs you in. A new cluster gets the firewall, the proxy and rebalance=auto. Once it has several hosts on public addresses, it also gets encryption, unless you pass --no-encryption. Run it again to finish an interrupted run, to add hosts, or to upgrade them. The cluster remembers the packages of --install for later hosts. --certificates, --backup, --webhook, --updates and --encryption also work on a cluster that exists, whose roles and other settings stay as they are. Unless musterctl comes from npm or a checkout, it needs --package.",
     examples: [
       ['setup root@a root@b root@c --install podman', 'makes a cluster of three servers'],
       ['setup root@a root@d', 'adds d to the cluster of the server a'],
@@ -20,7 +20,7 @@ export const setupHelp = {
   },
   init: {
     details:
-      'It needs root. It starts etcd and musterd, and prints the commands with which other machines join. If it is interrupted, run it again.',
+      'It needs root. It starts etcd and musterd, and prints the commands with which other machines join. The cluster gets rebalance=auto and the firewall, which stays off with --etcd or if this machine cannot load its rules. If it is interrupted, run it again.',
     examples: [
       ['init', 'makes a cluster of one machine, also from the data of musterd --dev'],
       ['init --address 10.0.0.1', 'listens on this address, not on that of the default route'],
