@@ -223,6 +223,7 @@ run_step() {
     turn-on-firewall) turn_on_firewall ;;
     deploy-proxy) deploy_proxy ;;
     set-certificates) set_certificates "$@" ;;
+    hold) apt-mark hold "$@" ;;
     turn-off-unattended-upgrades) turn_off_unattended_upgrades ;;
     fetch-backup) fetch_backup "$@" ;;
     restore) restore_cluster "$@" ;;

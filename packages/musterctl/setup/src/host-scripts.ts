@@ -38,6 +38,7 @@ const changeMinutes = {
   'turn-on-firewall': 5,
   'deploy-proxy': 15,
   'set-certificates': 15,
+  hold: 2,
   'turn-off-unattended-upgrades': 2,
   'fetch-backup': 240,
   restore: 60,

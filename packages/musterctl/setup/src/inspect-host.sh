@@ -145,7 +145,6 @@ probe() {
   field ufw ufw_rules_if_enabled
   field ufwIpv6 grep -Ei '^IPV6="?yes' /etc/default/ufw
   field unattended unattended_upgrades_interval
-  field blacklist unattended_upgrades_blacklist
   field blacklisted blacklisted_packages
   field pending cat "$pending_file"
   field upgrade ls "$upgrade_file"

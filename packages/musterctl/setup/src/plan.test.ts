@@ -29,7 +29,6 @@ function fresh(shown: string, changes: Partial<HostFacts> = {}): HostFacts {
     isMusterdActive: false,
     isUpgrading: false,
     isUnattended: false,
-    blacklist: [],
     blacklisted: [],
     takenPorts: [],
     pending: null,
@@ -204,12 +203,13 @@ test('the plan warns of enabled web servers, equal host names, and members witho
   expect(warnings([a], clusterOf('ab'), ['restic'])).toMatch('get restic: name b too');
 });
 
-test('the plan warns before dpkg runs on a soaking machine, and only then', () => {
+test('dpkg runs on a soaking machine only with --force', () => {
   const cluster = { ...clusterOf('ab'), soaking: [idOf('a')] };
   const [a, b] = [member('a', 'server'), member('b', 'server', { muster: 'older' })];
-  expect(warnings([a, b], cluster)).toBe('');
-  expect(warnings([{ ...a, muster: 'older' }, b], cluster)).toMatch(/^a is soaking [^\n]*$/);
-  expect(warnings([{ ...a, missing: ['rsync'] }, b], cluster)).toMatch(/^a is soaking/);
+  expect(plan([a, b], {}, cluster)).toHaveLength(2);
+  expect(() => plan([{ ...a, muster: 'older' }, b], {}, cluster)).toThrow('a is soaking');
+  expect(() => plan([{ ...a, missing: ['rsync'] }, b], {}, cluster)).toThrow('a is soaking');
+  expect(plan([{ ...a, muster: 'older' }, b], { force: true }, cluster)).toHaveLength(2);
 });
 
 test("ufw gets only the rules that it lacks and can take, and the proxy's only with a proxy", () => {

@@ -13,7 +13,7 @@ export interface SetupWishes {
   readonly name?: string | undefined;
   /** The file of `--restore`. */
   readonly restore?: string | undefined;
-  /** Accepts hosts whose HAProxy is too old. */
+  /** Accepts hosts whose HAProxy is too old, or that would lose the rollback of an OS update. */
   readonly force?: boolean | undefined;
   /** The processors for which there is a package. */
   readonly architectures: readonly string[];
@@ -242,7 +242,7 @@ export function planHosts<T extends HostFacts>(
   const wanted = wishes.role ?? (intactMembershipOf(first)?.etcd ? 'server' : null);
   const forMembers = new Set([dataMovePackage, ...wishes.install]);
   if (forMembers.has('wireguard-tools')) forMembers.add(userspaceWireguard);
-  return hosts.map((facts) => {
+  const plans = hosts.map((facts): T & HostPlan => {
     const member = intactMembershipOf(facts);
     const old =
       member === null
@@ -266,6 +266,18 @@ export function planHosts<T extends HostFacts>(
       step: facts === first && founds ? 'init' : joins ? 'join' : null,
     };
   });
+  if (wishes.force !== true) refuseIfAny(plans.flatMap((plan) => soakProblems(plan, cluster)));
+  return plans;
+}
+
+/** An undo is refused once dpkg has run. */
+function soakProblems(plan: HostPlan, { soaking = [] }: ClusterFacts): string[] {
+  const { id, shown, installsMuster, packages, optionalPackages } = plan;
+  const runsDpkg = installsMuster || packages.length + optionalPackages.length > 0;
+  if (!runsDpkg || !soaking.includes(id)) return [];
+  return [
+    `${shown} is soaking an OS update, and could not roll it back once setup has installed anything there: leave this host out, or wait for the end of the soak, which "musterctl updates" shows. --force gives that rollback up`,
+  ];
 }
 
 export function takenPortProblems({ shown, takenPorts }: HostFacts): string[] {

@@ -28,8 +28,7 @@ export interface HostFacts {
   readonly isUpgrading: boolean;
   /** Whether unattended-upgrades installs packages. */
   readonly isUnattended: boolean;
-  /** The regular expressions of its `Package-Blacklist`, and the installed packages that match. */
-  readonly blacklist: readonly string[];
+  /** The installed packages that match its `Package-Blacklist`. */
   readonly blacklisted: readonly string[];
   /** The ports of the proxy on which another program listens. */
   readonly takenPorts: readonly number[];
@@ -90,7 +89,6 @@ export async function probeHost(
     haproxy: /^\d+\.\d+/.exec(text('haproxy'))?.[0] ?? null,
     isUpgrading: text('upgrade') !== '',
     isUnattended: /'(?!0')[^']/.test(text('unattended')),
-    blacklist: words('blacklist'),
     blacklisted: words('blacklisted'),
     takenPorts: hasProxy ? [] : webPorts,
     proxyPorts: hasProxy ? webPorts : [],

@@ -279,13 +279,12 @@ function printPlan(
   addresses: readonly string[],
   rules: readonly MissingUfwRules[],
 ): void {
-  const { context, options, hosts, cluster, newPackages, settingChanges } = setup;
+  const { context, options, hosts, cluster, newPackages } = setup;
   const lines = planLines(setup, addresses.join(' or '));
   context.terminal.print([...lines, ...defaultEncryptionLines(setup, addresses)].join('\n'));
   for (const { shown, commands } of rules)
     context.terminal.print([`ufw on ${shown} needs these rules:`, ...commands].join('\n  '));
   warn(context, [...planWarnings(hosts, cluster, newPackages), ...setup.unitWarnings]);
-  for (const { warnings = [] } of settingChanges) warn(context, warnings);
   if (cluster.isEncrypted && options.settings.encrypts === false)
     warn(context, [
       'the cluster encrypts already, which --no-encryption does not change: for clear text, run "musterctl cluster set encryption=off"',

@@ -7,10 +7,15 @@ interface Given {
   /** The JSON responses of the server's musterctl, by its arguments. */
   readonly responses?: Record<string, unknown>;
   readonly failing?: string;
+  /** The packages that unattended-upgrades excludes on b. */
+  readonly excluded?: readonly string[];
 }
 
 /** The server a is a member, b joins, and both have unattended-upgrades. */
-async function setUp(wanted: WantedSettings, { responses = {}, failing }: Given = {}) {
+async function setUp(
+  wanted: WantedSettings,
+  { responses = {}, failing, excluded = [] }: Given = {},
+) {
   const calls: string[] = [];
   const hostPlan = (id: string, step: 'join' | null) => {
     const read: Host['read'] = async (_, { args = [] } = {}) => {
@@ -20,16 +25,15 @@ async function setUp(wanted: WantedSettings, { responses = {}, failing }: Given 
       calls.push([id, name, ...args].join(' '));
       if (failing !== undefined && args.includes(failing)) throw new Error('refused');
     };
-    const blacklist: readonly string[] = id === 'b' ? ['nginx-'] : [];
-    const blacklisted: readonly string[] = ['nginx-common', 'nginx-full'];
-    const facts = { id, shown: id, isUnattended: true, blacklist, blacklisted };
+    const blacklisted: readonly string[] = id === 'b' ? excluded : [];
+    const facts = { id, shown: id, isUnattended: true, blacklisted };
     return { ...facts, step, host: { read, change } } as Network['first'];
   };
   const first = hostPlan('a', null);
   const changes = await planSettings({ first, hosts: [first, hostPlan('b', 'join')] }, wanted);
   const lines: string[] = [];
   const failures = await applySettings(changes, (line) => lines.push(line));
-  return { failures, calls, lines, warnings: changes.flatMap(({ warnings = [] }) => warnings) };
+  return { failures, calls, lines, plan: changes.map(({ text }) => text).join() };
 }
 
 const updateWindow = '02:00/4h';
@@ -41,22 +45,25 @@ test('without options, a cluster that installs no updates keeps unattended-upgra
 });
 
 test('unattended-upgrades is turned off only after muster has taken over', async () => {
-  const set = 'a musterctl updates set window=02:00/4h install=all soak=12h';
+  const set = 'a musterctl updates set window=02:00/4h install=all';
   expect((await setUp({ updateWindow })).calls).toEqual([
-    `${set} rollback=packages`,
+    set,
     'a turn-off-unattended-upgrades',
     'b turn-off-unattended-upgrades',
   ]);
   expect(await setUp({ updateWindow }, { failing: 'updates' })).toMatchObject({
-    calls: [`${set} rollback=packages`],
+    calls: [set],
     failures: ['OS updates: refused'],
   });
 });
 
-test('the plan names what unattended-upgrades has excluded', async () => {
-  expect((await setUp({ updateWindow })).warnings).toEqual([
-    expect.stringMatching(/on b excludes nginx-.*"apt-mark hold nginx-common nginx-full"/),
-  ]);
+test('what unattended-upgrades has excluded is held before muster installs anything', async () => {
+  const excluded = ['nginx-common', 'nginx-full'];
+  const { calls, plan } = await setUp({ updateWindow }, { excluded });
+  expect(plan).toContain('hold what it excludes on b: nginx-common, nginx-full');
+  expect(calls[0]).toBe('b hold nginx-common nginx-full');
+  const failed = await setUp({ updateWindow }, { excluded, failing: 'nginx-full' });
+  expect(failed.calls).toEqual(['b hold nginx-common nginx-full']);
 });
 
 test('chosen settings of updates, and machines of other groups, stay as they are', async () => {

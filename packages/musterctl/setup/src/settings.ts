@@ -7,7 +7,6 @@ import { askServer, turnOnEncryption } from './host-steps.ts';
 import { natEncryptionAdvice } from './network.ts';
 import type { Network } from './network.ts';
 import { intactMembershipOf, refuse } from './plan.ts';
-import type { HostFacts } from './probe.ts';
 import type { WantedSettings } from './settings-options.ts';
 import type { Host } from './ssh-host.ts';
 
@@ -16,15 +15,11 @@ export interface SettingChange {
   readonly name: string;
   /** Describes the change in the plan. */
   readonly text: string;
-  readonly warnings?: readonly string[];
   apply(onLine: (line: string) => void): Promise<void>;
 }
 
 type Hosts = Pick<Network, 'hosts' | 'first'> & Partial<Pick<Network, 'cluster'>>;
 type Wanted<Name extends keyof WantedSettings> = NonNullable<WantedSettings[Name]>;
-
-const rollbackHint =
-  'To let machines roll back a failed update: musterctl updates set rollback=packages';
 
 /** Changes nothing. @throws {CommandFailedError} if a setting does not fit the cluster */
 export async function planSettings(hosts: Hosts, wanted: WantedSettings): Promise<SettingChange[]> {
@@ -142,37 +137,30 @@ async function updatesChanges(
   const settings = [
     ...(window === undefined ? [] : [`window=${window}`]),
     ...(chosen?.install ? [] : ['install=all']),
-    ...(chosen === undefined ? ['soak=12h', 'rollback=packages'] : []),
   ];
   const managed = unattended.filter(
     ({ id }) => !now?.machines.some(({ machine, group }) => machine === id && group !== 'default'),
   );
+  const excluding = managed.filter(({ blacklisted }) => blacklisted.length > 0);
   const parts = [
     settings.length > 0 && `${settings.join(' ')}, with rolling reboots`,
     managed.length > 0 &&
       `turn unattended-upgrades off on ${managed.map(({ shown }) => shown).join(', ')}`,
+    ...excluding.map(
+      ({ shown, blacklisted }) => `hold what it excludes on ${shown}: ${blacklisted.join(', ')}`,
+    ),
     managed.length > 0 &&
       chosen?.install !== 'security' &&
       'muster also updates from sources that unattended-upgrades ignores',
   ];
   const apply: SettingChange['apply'] = async (onLine) => {
+    for (const { host, blacklisted } of excluding) await host.change('hold', { args: blacklisted });
     const args = ['updates', 'set', ...settings];
     if (settings.length > 0) await first.host.change('musterctl', { args, onLine });
-    // This comes second, so that a failure leaves no host without any updates.
+    // This comes last, so that a failure leaves no host without any updates.
     for (const { host } of managed) await host.change('turn-off-unattended-upgrades');
-    if (window !== undefined && chosen !== undefined && chosen.rollback !== true)
-      onLine(rollbackHint);
   };
-  const warnings = managed.flatMap(exclusionWarnings);
-  return [{ name: 'OS updates', text: parts.filter(Boolean).join('; '), warnings, apply }];
-}
-
-function exclusionWarnings({ shown, blacklist, blacklisted }: HostFacts): string[] {
-  if (blacklist.length === 0) return [];
-  const names = blacklisted.join(' ') || 'PACKAGE';
-  return [
-    `unattended-upgrades on ${shown} excludes ${blacklist.join(', ')}, which muster does not: to keep that, first run "apt-mark hold ${names}" there`,
-  ];
+  return [{ name: 'OS updates', text: parts.filter(Boolean).join('; '), apply }];
 }
 
 function backupChange(server: Host, { location, text: input }: Wanted<'backup'>): SettingChange {

@@ -14,7 +14,6 @@ export function planWarnings(
     ...hosts.filter((host) => proxyPortsOf(host).length > 0).flatMap(webServerWarnings),
     ...deadServerWarnings(hosts, cluster),
     ...packageWarnings(hosts, cluster, newPackages),
-    ...soakWarnings(hosts, cluster),
     ...osReleaseWarnings(hosts, cluster),
     ...hostnameWarnings(hosts, names),
     ...(newPackages.length > 0 && names.length > 0
@@ -39,18 +38,6 @@ function packageWarnings(
     if (lacking.length === 0) return [];
     return `${shown} lacks packages that new hosts get: add --install ${lacking.join(',')}`;
   });
-}
-
-/** An undo is refused once dpkg has run. */
-function soakWarnings(hosts: readonly HostPlan[], { soaking = [] }: ClusterFacts): string[] {
-  const runsDpkg = ({ installsMuster, packages, optionalPackages }: HostPlan): boolean =>
-    installsMuster || packages.length + optionalPackages.length > 0;
-  return hosts
-    .filter((host) => soaking.includes(host.id) && runsDpkg(host))
-    .map(
-      ({ shown }) =>
-        `${shown} is soaking an OS update, and cannot roll it back once setup has installed anything there: to keep the rollback, run setup after the soak, whose end "musterctl updates" shows`,
-    );
 }
 
 function osReleaseWarnings(hosts: readonly HostPlan[], { releases = [] }: ClusterFacts): string[] {

@@ -52,7 +52,7 @@ test('setup gives a single bare host a CA, alerts, backups and OS updates', asyn
   );
   const said = await run('setup');
   expect(said).toMatch(/turn unattended-upgrades off on m1[^]*The cluster is ready/);
-  expect(said).toContain('"apt-mark hold dash perl-base"');
+  expect(await lab.sh(1, 'apt-mark showhold')).toBe('dash\nperl-base');
   expect(said).not.toMatch(/Not set up|sesame|secret-key/);
   expect(production.alerts).toEqual([expect.stringMatching(/^Test/)]);
   expect(await lab.sh(1, 'apt-config shell days APT::Periodic::Unattended-Upgrade')).toBe(
@@ -115,7 +115,7 @@ test('the cluster deploys the first push, and the second', async () => {
 });
 
 test('updates set turns on the soak and the rollback', async () => {
-  await laptop.sh('musterctl updates set install=security soak=1h rollback=off');
+  await laptop.sh('musterctl updates off');
   await run('updates set');
   expect(await updates()).toMatchObject({
     groups: [{ window: closedWindow }],

@@ -50,7 +50,7 @@ export function defineSetupVerb(verb: Command, context: CommandContext): void {
     .option('--package <file>', "install this .deb of muster, not this musterctl's version")
     .option('--debian-etcd', 'on Debian 13, take its older etcd if no mirror has the pinned one')
     .option('--ufw', 'add the rules that hosts with ufw need, without asking')
-    .option('--force', 'also take a host whose HAProxy is too old to run the proxy');
+    .option('--force', 'also take a host whose HAProxy is too old, or that soaks an OS update');
   const settings = setupSettingFlags();
   const restore = new Option(
     '--restore <file>',
