@@ -1,7 +1,7 @@
 import type { PackageReport, PackageUpdates, UndoReport } from '@muster/core/model/package-updates';
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import { runPeriodically } from '@muster/core/runtime/periodic';
-import { undoOf } from '@muster/core/updates/package-undo';
+import { isRolledBack, undoOf } from '@muster/core/updates/package-undo';
 import { describeNetworkWarning, describeUndoRefusal, withUndoStatus } from './undo-report.ts';
 import type { UndoStatus, UpdateUndo } from './undo/update-undo.ts';
 
@@ -16,6 +16,11 @@ interface RollbackOptions extends ClockAndLog {
   readonly hasLease: () => boolean;
 }
 
+interface Ability {
+  readonly report: UndoReport;
+  readonly lacksRoom: boolean;
+}
+
 const contactEveryMs = 4000;
 const abilityMaxAgeMs = 10 * 60_000;
 
@@ -23,8 +28,7 @@ const abilityMaxAgeMs = 10 * 60_000;
 export class Rollback {
   readonly #options: RollbackOptions;
   #isGuarded = false;
-  #ability: { readonly report: UndoReport; readonly frozenAt: number; readonly at: number } | null =
-    null;
+  #ability: (Ability & { readonly frozenAt: number; readonly at: number }) | null = null;
 
   constructor(options: RollbackOptions) {
     this.#options = options;
@@ -56,17 +60,19 @@ export class Rollback {
    * The prefix is empty if this update needs no way back.
    */
   async prepare(updates: PackageUpdates): Promise<readonly string[]> {
-    const { rollback, frozenAt } = updates;
-    const { undo, otherServers, stickyUnits } = this.#options;
+    const { rollback, frozenAt, canary, upgrade } = updates;
+    const { machine, undo, otherServers, stickyUnits } = this.#options;
     const status = await this.#status();
     // After a failed boot, the kept kernel may be the only one that works.
     const needsKeptKernel = status?.cause === 'boot-failed';
+    const isRepair = canary?.machine === machine && canary.isRepair === true;
     if (rollback === true || needsKeptKernel)
       return undo.protect({
         frozenAt,
         ...(await otherServers()),
         stickyUnits: stickyUnits(),
         leavesBootLoader: updates.leavesBootLoader === true && !needsKeptKernel,
+        needsRoom: rollback === true && !isRepair && upgrade?.isForced !== true,
       });
     if (status !== null) await undo.discard();
     return [];
@@ -99,9 +105,17 @@ export class Rollback {
     const { rollback, leavesBootLoader } = updates;
     const status = await this.#status();
     if (status?.frozenAt === report.frozenAt) return withUndoStatus(report, status);
+    // The download takes room, and tells how much the installation needs.
+    if (report.state === 'downloading') this.#ability = null;
     if (rollback !== true || report.state === 'downloading') return report;
-    const { bootsOnce, ...undo } = await this.#readAbility(report.frozenAt);
-    return { ...report, undo: bootsOnce && !leavesBootLoader ? { ...undo, bootsOnce } : undo };
+    const { report: ability, lacksRoom } = await this.#readAbility(report.frozenAt);
+    const { bootsOnce, ...common } = ability;
+    const undo = bootsOnce && !leavesBootLoader ? ability : common;
+    if (!lacksRoom || !mayWait(report, updates, this.#options.machine)) return { ...report, undo };
+
+    // The leader passes over an unavailable machine, so the others still get their updates.
+    const error = describeUndoRefusal({ code: 'no-space' });
+    return { ...report, undo, state: 'unavailable', error, lacksRoomForUndo: true };
   }
 
   async #status(): Promise<UndoStatus | null> {
@@ -112,11 +126,11 @@ export class Rollback {
     return status;
   }
 
-  async #readAbility(frozenAt: number): Promise<UndoReport> {
+  async #readAbility(frozenAt: number): Promise<Ability> {
     const { undo, otherServers, clock } = this.#options;
     const at = clock.monotonic();
     if (this.#ability?.frozenAt === frozenAt && at - this.#ability.at < abilityMaxAgeMs)
-      return this.#ability.report;
+      return this.#ability;
     const { refusal, bootsOnce, warning } = await undo.ability((await otherServers()).servers);
     const report: UndoReport = {
       state: 'none',
@@ -124,9 +138,23 @@ export class Rollback {
       ...(bootsOnce && { bootsOnce }),
       ...(warning && { warning: describeNetworkWarning(warning) }),
     };
-    this.#ability = { report, frozenAt, at };
-    return report;
+    this.#ability = { report, lacksRoom: refusal?.code === 'no-space', frozenAt, at };
+    return this.#ability;
   }
+}
+
+/**
+ * Whether the machine has an ordinary update that has not begun. A repair has no way back anyway,
+ * and a release upgrade has its own refusal.
+ */
+function mayWait(
+  { state, plan, upgrade }: PackageReport,
+  { begun, canary }: PackageUpdates,
+  machine: string,
+): boolean {
+  if (state !== 'ready' || plan.length === 0 || upgrade !== undefined) return false;
+  const needsRepair = canary?.machine === machine && !isRolledBack(canary);
+  return !needsRepair && !begun.includes(machine);
 }
 
 /**

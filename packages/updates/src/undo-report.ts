@@ -9,6 +9,7 @@ const causes: Record<NonNullable<UndoStatus['cause']>, string> = {
   'musterd-down': 'musterd did not run with the new packages.',
   'no-network': 'Nothing answered on its network with the new packages.',
   'cannot-join': 'It could not join the cluster with the new packages.',
+  'no-space': 'It had no room for its old files, and has installed nothing.',
 };
 
 const refusals: Record<UndoRefusal['code'], string> = {
@@ -49,6 +50,7 @@ export function withUndoStatus(report: PackageReport, status: UndoStatus): Packa
   };
   if (state === 'kept' && cause === 'boot-failed')
     return { ...report, state: 'failed', undo, error: 'the new system does not boot' };
+  if (cause === 'no-space') return { ...report, undo, lacksRoomForUndo: true };
   if (state === 'unprotected' || state === 'kept') return { ...report, undo };
   const { error: _ofInstallation, ...rest } = report;
   if (state === 'undoing')

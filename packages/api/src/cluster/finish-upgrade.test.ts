@@ -1,6 +1,7 @@
 import { createApiClient } from '@muster/client/client';
 import { finishUpgradeWhenComplete } from '@muster/control/cluster/finish-upgrade';
 import { previousRelease, recordVersion } from '@muster/core/model/releases';
+import { rollbackSetting } from '@muster/core/updates/package-undo';
 import { createKey } from '@muster/trust/keys';
 import { joinCluster } from '../../../client/src/join-cluster.ts';
 import { openFakeRegistry, silentLog } from '../../../registry/src/fake-registry.ts';
@@ -79,6 +80,21 @@ test('the leader saves a backup and raises the format, after which no release is
   expect(formatsAtBackup).toEqual([1]);
   expect((await snapshot()).runningReleases.size).toBe(0);
 });
+
+test.each([
+  ['packages', {}],
+  ['off', { isRollbackOff: true }],
+  ['on', { rollback: true }],
+] as const)(
+  'the step leaves rollback=%s for the stored %j, and keeps the soak',
+  async (value, stored) => {
+    const updates = { soakMs: 5, frozenAt: 1, machines: [], begun: [], soaked: {}, ...stored };
+    put('packages/default', encodePackageUpdates({ ...updates, install: 'all' }, 'n'));
+    expect(await leaderPass()).toBe(2);
+    const after = (await snapshot()).packageUpdates.get('default');
+    expect([after && rollbackSetting(after), after?.soakMs]).toEqual([value, 5]);
+  },
+);
 
 test('a failed backup holds the step up', async () => {
   expect(await leaderPass(() => Promise.reject(new Error('the disk is full')))).toBe(1);
@@ -224,7 +240,10 @@ test('in a cluster that was made by hand, the operator confirms the step', async
   await expect(byHand.finishUpgrade()).rejects.toMatchObject(notNow('no leader'));
 
   lead(recordVersion);
+  const updates = { soakMs: 5, frozenAt: 1, machines: [], begun: [], soaked: {} };
+  put('packages/default', encodePackageUpdates(updates, 'n'));
   expect(await byHand.finishUpgrade()).toEqual({ format: 2 });
+  expect((await snapshot()).packageUpdates.get('default')?.rollback).toBe(true);
   expect(await waitsFor(byHand)).toEqual([]);
   expect(await byHand.finishUpgrade()).toEqual({ format: 2 });
 });

@@ -43,7 +43,7 @@ export function packageUpdatesEvent(change: RecordChangeOf<'packages'>): EventCo
   const settings =
     after?.install === undefined
       ? 'install=off'
-      : `install=${after.install} soak=${formatTimeSpan(after.soakMs)}${after.rollback ? ` rollback=${rollbackSetting(after)}` : ''}`;
+      : `install=${after.install} soak=${formatTimeSpan(after.soakMs)} rollback=${rollbackSetting(after)}`;
   const isSetting = details.changed.some((name) => name === 'install' || name === 'soakMs');
   const what =
     before === null || after === null || isSetting ? settings : describeProgress(before, after);

@@ -38,7 +38,7 @@ test.each([
   [
     'add rollback=packages, or --force',
     { system },
-    { install: 'all', release: 'forky', upgrade: {} },
+    { install: 'all', rollback: false, release: 'forky', upgrade: {} },
   ],
   ['needs a release', { system }, { install: 'all', upgrade: {} }],
   ['needs rollback', { system }, { install: 'all', leavesBootLoader: true }],
@@ -52,6 +52,22 @@ test.each([
   await expect(client.setUpdates('default', patch)).rejects.toThrow(why);
   const body = await read('/v1/updates');
   expect([body.groups, body.packageRollouts]).toEqual([[], undefined]);
+});
+
+test('install= alone brings the rollback and a soak of 12 hours', async () => {
+  await client.setUpdates('default', { install: 'all' });
+  expect((await read('/v1/updates')).packageRollouts).toMatchObject([
+    { soakMs: dayMs / 2, rollback: true, leavesBootLoader: true },
+  ]);
+});
+
+test('rollback=off is stored, also before install=, until another value replaces it', async () => {
+  await client.setUpdates('default', { rollback: false });
+  await client.setUpdates('default', { install: 'all' });
+  expect((await read('/v1/updates')).packageRollouts[0]).not.toHaveProperty('rollback');
+  expect(storedRecord()).toHaveProperty('isRollbackOff', true);
+  await client.setUpdates('default', { rollback: true });
+  expect(storedRecord()).not.toHaveProperty('isRollbackOff');
 });
 
 test('other settings leave install= alone, and off removes it', async () => {

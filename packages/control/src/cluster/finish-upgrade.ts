@@ -10,6 +10,7 @@ import type { UpgradeFinishedBody } from '@muster/protocol/bodies';
 import type { ControlContext, WriteContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';
 import { retryWithSnapshot, viewCatchUpTimeoutMs } from '../common/retry.ts';
+import { turnOnDefaultRollbacks } from '../updates/write-packages.ts';
 
 interface UpgradeContext extends ClockAndLog, Pick<ControlContext, 'units' | 'access'> {
   /** Saves a backup that is not rotated out, if automatic backups are on. */
@@ -36,6 +37,7 @@ export function finishUpgradeWhenComplete(
     // A machine may have joined or gone back while the backup was saved.
     const leader = await leaderIfComplete();
     if (leader === null || signal.aborted) return;
+    if (!(await turnOnDefaultRollbacks(units, view.snapshot()))) return;
     const { type } = await units.upgrade.raiseFormat(leader);
     if (type === 'written') log.info({ format: storeFormat }, 'the upgrade is finished');
   };
@@ -70,6 +72,7 @@ export async function confirmUpgrade(
     if (snapshot.leader === null)
       throw new RequestError('not-now', 'the cluster has no leader: see "musterctl status"');
 
+    if (!(await turnOnDefaultRollbacks(units, snapshot))) return null;
     const written = await units.upgrade.raiseFormat(snapshot.leader);
     if (written.type !== 'written') return null;
     await view.atLeast(written.revision, viewCatchUpTimeoutMs);

@@ -200,27 +200,41 @@ export const findFailingApt: ProblemFinder = (evidence) =>
 
 export const findUpdatesWithoutRoom: ProblemFinder = (evidence) =>
   findingsByGroup(evidence, ({ group }, all) => {
-    const reports = all.filter(({ bootShortage, isDiskFull }) => bootShortage ?? isDiskFull);
-    const reasons = reports.map(({ id, bootShortage, isDiskFull }) =>
-      isDiskFull
-        ? `${id} has no room for its downloads in /var/lib/muster-updates.`
-        : `${id} leaves packages out, because ${bootShortage}. It installs the others.`,
-    );
-    const remedies = reports.map(({ isDiskFull }) =>
-      isDiskFull
-        ? 'Make room on that disk. To see how full it is, run this there: df --output -h /var/lib/muster-updates'
-        : "Enlarge /boot, or purge a kernel that does not run. To list them, run this there: dpkg -l 'linux-image-*'",
-    );
+    const shortages = all.flatMap((report) => describeShortage(report, group) ?? []);
     return {
-      reports,
+      reports: shortages.map(({ report }) => report),
       title: 'There is no room for updates on',
-      why: firstFewSentences(reasons, (reason) => reason).join('\n'),
+      why: firstFewSentences(shortages, ({ why }) => why).join('\n'),
       remedy: [
-        ...new Set(remedies),
+        ...new Set(shortages.map(({ remedy }) => remedy)),
         `Then wait for the next download, or install without the window: ${updatesCommand('start', group)}`,
       ].join('\n'),
     };
   });
+
+function describeShortage(report: Report, group: string) {
+  const { id, isDiskFull, lacksRoomForUndo, bootShortage } = report;
+  if (isDiskFull)
+    return {
+      report,
+      why: `${id} has no room for its downloads in /var/lib/muster-updates.`,
+      remedy:
+        'Make room on that disk. To see how full it is, run this there: df --output -h /var/lib/muster-updates',
+    };
+  if (lacksRoomForUndo)
+    return {
+      report,
+      why: `${id} installs no updates, not even security fixes, because it has no room for the old files that a rollback needs.`,
+      remedy: `Make room on its root file system, for the new packages and at least 512 MB more. To see what uses it: musterctl disk\nIf the disk is too small for that, do without the rollback: ${updatesCommand('set', group)} rollback=off`,
+    };
+  if (bootShortage === undefined) return null;
+  return {
+    report,
+    why: `${id} leaves packages out, because ${bootShortage}. It installs the others.`,
+    remedy:
+      "Enlarge /boot, or purge a kernel that does not run. To list them, run this there: dpkg -l 'linux-image-*'",
+  };
+}
 
 export const findUnattendedUpgrades: ProblemFinder = (evidence) =>
   findingsByGroup(evidence, (_, reports) => ({

@@ -112,6 +112,8 @@ export function renderMachinePackages(snapshot: ClusterSnapshot, machine: Machin
     return { packages, state: 'waiting', why: reasons.ready };
   if (undo?.state === 'rebooted')
     return { packages, state: 'waiting', why: 'it has rolled its update back' };
+  if (report.lacksRoomForUndo)
+    return { packages, state: 'waiting', why: 'its disk has no room for the old files' };
   const isAwaited = awaitedInstallation(snapshot, machine.id) !== undefined;
   const isCurrent = state === 'booted' || (state === 'ready' && plan.length === 0 && !isAwaited);
   const awaitsSoak = updates?.canary?.machine === machine.id && updates.begun.includes(machine.id);

@@ -3,8 +3,6 @@ import type { Origin, Revision } from './unit.ts';
 export const installScopes = ['all', 'security'] as const;
 export type InstallScope = (typeof installScopes)[number];
 
-export const defaultSoakMs = 3_600_000;
-
 /** The `Origin.by` of the reboots, drains and moves that OS updates cause. */
 export const osUpdatesRequester = 'updates';
 
@@ -39,7 +37,7 @@ export interface UsualCrash {
 /**
  * A machine's progress with one freeze:
  * - `downloading`, `ready`: it fetches the packages, and then has them on its disk.
- * - `unavailable`: the download has failed, or the machine has missed the freeze.
+ * - `unavailable`: the download has failed, or the machine has missed the freeze or lacks room.
  * - `installing`, `failed`: dpkg runs, or has failed or was interrupted.
  * - `installed`, `booted`: the packages are installed, and the machine has rebooted since.
  */
@@ -140,6 +138,8 @@ export interface PackageReport {
   readonly bootShortage?: string;
   /** The last download has failed, at least in part, for lack of room. */
   readonly isDiskFull?: true;
+  /** The update waits, because the disk has no room for the old files. */
+  readonly lacksRoomForUndo?: true;
   /** The error message of apt or dpkg, for `unavailable` and `failed`. */
   readonly error?: string;
   /** Since when each download has failed, at least in part, in ms since the epoch. */
@@ -241,6 +241,8 @@ export interface PackageUpdates {
   readonly rollback?: true;
   /** Only with `rollback`, for `rollback=packages`: machines add no boot entry. */
   readonly leavesBootLoader?: true;
+  /** A user has chosen `rollback=off`. A record of 0.7.0 may have neither this nor `rollback`. */
+  readonly isRollbackOff?: true;
   /** The codename of a release of the system to which the machines may upgrade. */
   readonly release?: string;
   /**

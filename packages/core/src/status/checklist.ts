@@ -98,7 +98,7 @@ function missingUpdates(snapshot: ClusterSnapshot): MissingItem | null {
   if (groups.length === 0) return null;
   const remedy = groups.includes('default')
     ? `${setup} --updates 02:00/4h`
-    : `musterctl updates set ${groups[0]} install=all soak=12h rollback=packages window=02:00/4h`;
+    : `musterctl updates set ${groups[0]} install=all window=02:00/4h`;
   return { title: 'OS updates', remedy };
 }
 

@@ -9,14 +9,18 @@ jest.setTimeout(300_000);
 const minuteMs = 60_000;
 let cluster: PackageCluster;
 
-/** Starts a cluster, and a rollout of this version of `app` together with a good package. */
-async function begin(version: string, machines = 3, settings = {}): Promise<void> {
+/** Starts a cluster, and publishes this version of `app` together with a good package. */
+async function publish(version: string, machines = 3): Promise<void> {
   cluster = new PackageCluster(machines);
   await cluster.start();
   for (const name of ['app@1', 'app@2'].slice(0, machines))
     await cluster.write(`${name}.service`, '[Service]\nExecStart=/bin/app\nRestart=always\n');
   for (const { apt } of cluster.hosts) apt.installed.set('other', '1');
   cluster.archive.set('app', version).set('other', '2');
+}
+
+async function begin(version: string, machines = 3, settings = {}): Promise<void> {
+  await publish(version, machines);
   await cluster.set({
     install: 'all',
     rollback: true,
@@ -109,6 +113,42 @@ test('a refused undo is contained, and a failed repair does not return to the ba
   await cluster.act('start');
   await untilUndo('failed');
   expect(await cluster.problems()).toEqual([expect.stringContaining('has failed too')]);
+});
+
+describe('a machine without room for its old files', () => {
+  const noRoom = expect.stringMatching(/^updates-no-room: [^]*m1 installs no updates/);
+
+  test.each([
+    ['it has room', async () => void (cluster.host('m1').apt.undo.refusal = undefined)],
+    ['the rollback is off', () => cluster.set({ rollback: false })],
+  ])('is reported and waits until %s, while the others update', async (_, remedy) => {
+    await publish('2');
+    cluster.host('m1').apt.undo.refusal = { code: 'no-space' };
+    await cluster.set({ install: 'all', soakMs: minuteMs, settleMs: 1000 });
+    await cluster.untilStage('done');
+    expect([cluster.having('1'), cluster.machine(1).bootId]).toEqual([['m1'], 'm1-boot-1']);
+    expect(await cluster.problems()).toEqual([noRoom]);
+
+    await remedy();
+    await cluster.act('start');
+    await cluster.untilStage('done');
+    expect([cluster.having('2').length, await cluster.problems()]).toEqual([3, []]);
+  });
+
+  test('installs nothing and serves again if it finds that out after its drain', async () => {
+    await begin('2', 3, { isPaused: true });
+    await cluster.untilStage('waiting');
+    cluster.host('m1').apt.undo.refusal = { code: 'no-space' };
+    await cluster.set({ isPaused: false });
+    await untilUndo('done');
+    await expectAllServing();
+    expect([cluster.installers, cluster.machine(1).bootId]).toEqual([[], 'm1-boot-1']);
+    expect(await cluster.problems()).toContainEqual(noRoom);
+
+    await cluster.act('start');
+    await cluster.untilStage('done');
+    expect(cluster.having('1')).toEqual(['m1']);
+  });
 });
 
 test('a machine that is unhealthy on its old packages too stays drained, and reboots no more', async () => {

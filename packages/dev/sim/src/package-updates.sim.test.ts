@@ -23,7 +23,7 @@ async function begin(version: string, machines = 3, file = service): Promise<voi
 }
 
 const turnOn = (more = {}): Promise<void> =>
-  cluster.set({ install: 'all', soakMs: minuteMs, settleMs: 1000, ...more });
+  cluster.set({ install: 'all', rollback: false, soakMs: minuteMs, settleMs: 1000, ...more });
 const untilInstalling = (): Promise<void> =>
   cluster.until(() => cluster.hosts.some(({ apt }) => apt.isBusy));
 const closedWindow = (): string =>

@@ -38,6 +38,7 @@ export const readPackageReport = field.object<PackageReport>({
   grubNeedsDisk: field.trueOrAbsent,
   bootShortage: field.optional(field.text),
   isDiskFull: field.trueOrAbsent,
+  lacksRoomForUndo: field.trueOrAbsent,
   error: field.optional(field.text),
   failingSince: field.optional(field.count),
   securitySince: field.optional(field.count),
@@ -113,6 +114,7 @@ const codec = namedCodec<PackageUpdates, 'group'>('group', {
   soakMs: field.count,
   rollback: (f, name) => f.isMarked(name) || f.isMarked('leavesBootLoader') || undefined,
   leavesBootLoader: field.trueOrAbsent,
+  isRollbackOff: field.trueOrAbsent,
   release: field.optional(field.text),
   upgrade: field.optional(field.object({ isForced: field.trueOrAbsent })),
   failedUpgrade: field.optional(

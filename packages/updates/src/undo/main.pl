@@ -1,9 +1,9 @@
 # The verbs of the undo program:
 #   ability [SERVERS]
 #              prints what this machine could undo
-#   protect [--no-boot-entry] ID QUORUM SERVERS STICKY-UNITS COMMAND...
+#   protect [--no-boot-entry] [--needs-room] ID QUORUM SERVERS STICKY-UNITS COMMAND...
 #              keeps the old files, runs the command, and ends with its status. Spaces separate the
-#              items of the two lists.
+#              items of the two lists. With --needs-room, it gives up if the old files do not fit.
 #   programs UNIT...
 #              prints the programs of each unit
 #   status     prints the state of the kept update
@@ -78,6 +78,7 @@ sub prepare {
 
 sub protect {
   my $leaves_boot_loader = ($_[0] // '') eq '--no-boot-entry' && shift;
+  my $needs_room = ($_[0] // '') eq '--needs-room' && shift;
   my ($id, $quorum, $servers, $sticky_units, @command) = @_;
   die "protect needs ID QUORUM SERVERS STICKY-UNITS COMMAND\n" unless @command;
   my $lock = lock_state();
@@ -88,7 +89,9 @@ sub protect {
     print "this update cannot be undone: $code\n";
     discard();
     mkdir $HOME, 0700;
-    eval { update_state(phase => 'unprotected', id => $id, refusal => $code, detail => $detail // ''); 1 } or warn $@;
+    my @cause = $needs_room && $code eq 'no-space' ? (cause => $code) : ();
+    eval { update_state(phase => 'unprotected', id => $id, refusal => $code, detail => $detail // '', @cause); 1 } or warn $@;
+    die "nothing is installed, because the old files do not fit\n" if @cause;
   }
   # If a package's script hangs, this process ends, systemd kills dpkg, and the guard takes over.
   alarm 2 * 3600 unless $code;

@@ -43,7 +43,13 @@ export interface UndoStatus {
   readonly state: 'unprotected' | 'installing' | 'kept' | 'undoing' | 'undone' | 'rebooted';
   /** With a cause the update has failed, even if the undo was refused. */
   readonly cause?:
-    'ordered' | 'interrupted' | 'boot-failed' | 'musterd-down' | 'no-network' | 'cannot-join';
+    | 'ordered'
+    | 'interrupted'
+    | 'boot-failed'
+    | 'musterd-down'
+    | 'no-network'
+    | 'cannot-join'
+    | 'no-space';
   /** The reason why an undo would be refused now. */
   readonly refusal?: UndoRefusal;
   /** The failure of the last attempt to undo, which the guard repeats. */
@@ -66,6 +72,8 @@ interface Protection {
   readonly quorum: number;
   readonly stickyUnits: readonly string[];
   readonly leavesBootLoader: boolean;
+  /** Without room for the old files, the command does not run, and the cause is `no-space`. */
+  readonly needsRoom: boolean;
 }
 
 /** Keeps a machine's files from before an update, and puts them back. */
@@ -73,7 +81,7 @@ export interface UpdateUndo {
   ability(servers: Protection['servers']): Promise<Ability>;
   /**
    * Returns a prefix for the command line that installs. It keeps the old files and starts the
-   * guard. If that is impossible, the command still runs, and the state is `unprotected`.
+   * guard. If that is impossible, the state is `unprotected`, and the command normally still runs.
    */
   protect(protection: Protection): Promise<string[]>;
   /** Returns null if nothing is kept. */
@@ -108,8 +116,9 @@ export class KeptSystem implements UpdateUndo {
   }
 
   async protect(protection: Protection): Promise<string[]> {
-    const { frozenAt, servers, quorum, stickyUnits, leavesBootLoader } = protection;
+    const { frozenAt, servers, quorum, stickyUnits, leavesBootLoader, needsRoom } = protection;
     const verb = leavesBootLoader ? ['protect', '--no-boot-entry'] : ['protect'];
+    if (needsRoom) verb.push('--needs-room');
     const lists = [toList(servers), stickyUnits.join(' ')];
     return [...(await currentProgram()), ...verb, String(frozenAt), String(quorum), ...lists];
   }

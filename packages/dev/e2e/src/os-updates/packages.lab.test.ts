@@ -118,7 +118,7 @@ test('a package that crashes the application stops at one machine, which loses i
   await boot(3);
   await publish('2', { '/usr/bin/app': '#!/bin/sh\nsleep 25; exit 1' });
   const window = `window=${(new Date().getUTCHours() + 12) % 24}:00/1h`;
-  await musterctl('updates set install=all soak=10min settle=1s', window);
+  await musterctl('updates set install=all rollback=off soak=10min settle=1s', window);
   await untilStage('waiting');
   expect(await musterctl('updates')).toMatch(/^app +1 +2 +no +\S+, \S+, \S+$/m);
   await musterctl('updates start');

@@ -150,7 +150,7 @@ test('three servers with Debian 12 serve a shop behind a load balancer', async (
     const page = `curl -fsS --cacert ca.pem --connect-to ::${address}: https://shop.localhost/`;
     await untilText(() => laptop.sh(page), 'Shop');
   }
-  await laptop.sh('musterctl updates set install=all rollback=packages soak=1min settle=10s');
+  await laptop.sh('musterctl updates set install=all soak=1min settle=10s');
   await until('the first freeze', isCurrent);
   visits = outside.start([
     process.execPath,

@@ -155,6 +155,15 @@ describe('[nightly] variations', () => {
     );
   });
 
+  test('installs nothing if it needs room and has none', async () => {
+    await inside('fallocate -l 900M /srv/fill-1');
+    const protecting = offline('protect', '--needs-room', '7', '0', '', '', 'touch', '/root/ran');
+    await expect(protecting).rejects.toThrow('nothing is installed');
+    expect(await inside('test ! -e /root/ran; perl /root/undo.pl status')).toBe(
+      'cause no-space\nid 7\nrefusal no-space\nstate unprotected',
+    );
+  });
+
   test('reports an error, has removed no new file by then, and continues later', async () => {
     await protect(failingUpdate);
     await inside('touch /root/other; mount --bind /root/other /usr/bin/sample');

@@ -19,6 +19,8 @@ export class FakeUndo implements UpdateUndo {
   hasBootFailed = false;
   readonly #options: FakeUndoOptions;
   #contactAt = 0;
+  /** The freeze whose installation was given up for lack of room. */
+  #givenUp: number | null = null;
   #kept: {
     readonly frozenAt: number;
     readonly versions: ReadonlyMap<string, string>;
@@ -33,13 +35,23 @@ export class FakeUndo implements UpdateUndo {
     return { bootsOnce: false, ...(this.refusal && { refusal: this.refusal }) };
   }
 
-  async protect({ frozenAt }: { readonly frozenAt: number }): Promise<string[]> {
+  /** Returns a prefix only if the installation must not run. */
+  async protect({ frozenAt, needsRoom }: Parameters<UpdateUndo['protect']>[0]): Promise<string[]> {
+    this.#givenUp = needsRoom && this.refusal?.code === 'no-space' ? frozenAt : null;
+    if (this.#givenUp !== null) return ['false'];
     this.#kept = { frozenAt, versions: new Map(this.#options.installed) };
     await this.noteContact();
     return [];
   }
 
   async status(): Promise<UndoStatus | null> {
+    if (this.#givenUp !== null)
+      return {
+        frozenAt: this.#givenUp,
+        state: 'unprotected',
+        cause: 'no-space',
+        refusal: { code: 'no-space' },
+      };
     if (this.#kept === null) return null;
     const { frozenAt, undone } = this.#kept;
     if (this.#options.isInstalling()) return { frozenAt, state: 'installing' };
@@ -61,6 +73,7 @@ export class FakeUndo implements UpdateUndo {
 
   async discard(): Promise<void> {
     this.#kept = null;
+    this.#givenUp = null;
   }
 
   async noteContact(): Promise<void> {

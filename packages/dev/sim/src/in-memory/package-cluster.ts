@@ -119,7 +119,8 @@ class FakeApt implements PackageManager {
     this.#recorded = new Map(this.installed);
   }
 
-  async install(): Promise<void> {
+  async install(_frozenAt: number, wrapper: readonly string[] = []): Promise<void> {
+    if (wrapper.length > 0) return;
     const { clock, installers } = this.#cluster;
     const { id, bootId } = this.#machine;
     this.#run = { endsAt: clock.monotonic() + installMs, bootId };

@@ -252,11 +252,10 @@ export const machineHelp = {
   },
   'updates set': {
     details:
-      'install is all or security, and lets muster install updates with apt; off ends that. soak is how long the first machine serves with new packages before the others follow (default: 1h). rollback is packages, on or off (default: off). With packages, a machine rolls back a failed update; on also adds a boot entry for a system that fails to boot. release is the codename of the next release of Debian, and upgrades the machines to it; this needs install=all, and a rollback or --force. slots is how many machines may be out at once (default: 1). zone is a metadata key; machines that are out together have the same value. window is [DAYS] HH:MM/LENGTH [TIME-ZONE], by default daily and in UTC. settle is how long a machine has to stay healthy after its reboot (default: 60s). An empty value removes release, zone or window.',
+      'install is all or security, and lets muster install updates with apt; off ends that. soak is how long the first machine serves with new packages before the others follow (default: 12h). rollback is packages, on or off (default: packages). With packages, a machine rolls back a failed update; on also adds a boot entry for a system that fails to boot. release is the codename of the next release of Debian, and upgrades the machines to it; this needs install=all, and a rollback or --force. slots is how many machines may be out at once (default: 1). zone is a metadata key; machines that are out together have the same value. window is [DAYS] HH:MM/LENGTH [TIME-ZONE], by default daily and in UTC. settle is how long a machine has to stay healthy after its reboot (default: 60s). An empty value removes release, zone or window.',
     examples: [
       ['updates set slots=1', 'reboots one machine after the other, at any time'],
-      ['updates set install=all soak=12h window=02:00/4h', 'also installs packages, at night'],
-      ['updates set rollback=packages', 'lets machines roll back a failed update'],
+      ['updates set install=all window=02:00/4h', 'also installs packages, at night'],
       ['updates set release=trixie', 'upgrades the machines from Debian 12 to 13, one at a time'],
       ["updates set 'window=Sat 02:00/4h Europe/Berlin'", 'reboots only early on Saturdays'],
       ['updates set workers slots=3 zone=az', 'sets this for machines with update-group=workers'],
@@ -277,7 +276,7 @@ export const machineHelp = {
   },
   'updates undo': {
     details:
-      'This needs rollback=packages or on since before the installation, and works until the soak has ended. The canary is drained, gets its old files back, reboots and serves again. The rollout stays stopped until "updates start", or until one of the packages has a later version.',
+      'This works until the soak has ended, unless the update was installed with rollback=off. The canary is drained, gets its old files back, reboots and serves again. The rollout stays stopped until "updates start", or until one of the packages has a later version.',
     examples: [['updates undo', 'rolls back an update whose harm muster has not noticed']],
   },
   'updates skip': {

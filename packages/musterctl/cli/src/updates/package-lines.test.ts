@@ -31,7 +31,7 @@ test('a soak shows its packages, its end, when the others follow, and what it le
   };
   const lines = packageLines(body, { nameOf: (id) => id, now: hourMs });
   expect(lines.slice(1, 6)).toEqual([
-    'Packages of the group default: install=all soak=2h, downloaded 1h ago',
+    'Packages of the group default: install=all soak=2h rollback=off, downloaded 1h ago',
     'a soaks glibc 2 for another 2h.',
     'The other machines follow in 1d.',
     'The soak does not exercise db.service.',

@@ -36,18 +36,9 @@ export function packageLines(body: OsUpdatesBody, display: Display): string[] {
 }
 
 export function packageSettings(rollout: Rollout): string {
-  const { install, soakMs, rollback, release } = rollout;
+  const { install, soakMs, release } = rollout;
   const soak = formatTimeSpan(soakMs).replaceAll(' ', '');
-  return `install=${install ?? 'off'} soak=${soak}${rollback ? ` rollback=${rollbackSetting(rollout)}` : ''}${release ? ` release=${release}` : ''}`;
-}
-
-/** Warns if a group installs packages, but could not take them back. */
-export function missingRollbackLines(body: OsUpdatesBody, group: string): string[] {
-  const rollout = body.packageRollouts?.find((each) => each.group === group);
-  if (!rollout?.install || rollout.rollback) return [];
-  return [
-    `warning: the group ${group} has no rollback, so a machine keeps a failed update until you repair it. To change that: ${updatesCommand('set', group)} rollback=packages`,
-  ];
+  return `install=${install ?? 'off'} soak=${soak} rollback=${rollbackSetting(rollout)}${release ? ` release=${release}` : ''}`;
 }
 
 export function listSkippedVersions(versions: PackageSkipsBody['versions']): string {

@@ -47,13 +47,12 @@ test('updates are off until they are set, and keep their settings over a pause',
   );
 });
 
-test('install= warns of a missing rollback, unless the command itself has chosen that', async () => {
+test('install= shows the default rollback, and keeps a chosen rollback=off', async () => {
   cli.cluster.addMachine(m1, '10.0.0.1', { system: { ...system, hasApt: true } });
   const set = (...words: string[]) => cli.musterctl('updates', 'set', 'install=all', ...words);
-  expect((await set()).err).toMatch(/has no rollback.*: musterctl updates set rollback=packages/);
+  expect((await set()).out).toContain('install=all soak=12h rollback=packages');
   expect(await set('rollback=off')).toMatchObject({ status: 0, err: '' });
-  await set('rollback=packages');
-  expect(await set()).toMatchObject({ status: 0, err: '' });
+  expect((await set()).out).toContain('rollback=off');
 });
 
 test.each(['slots=0', 'slot=1', 'settle=soon', 'window=Sat', 'workers'])(

@@ -11,7 +11,7 @@ import { textFormatOption, printData } from '@muster/cli-base/output/print-data'
 import type { OutputOptions } from '@muster/cli-base/output/print-data';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { downtimeLines } from '../../updates/downtime-lines.ts';
-import { listSkippedVersions, missingRollbackLines } from '../../updates/package-lines.ts';
+import { listSkippedVersions } from '../../updates/package-lines.ts';
 import { osReleaseAdvice } from '../../updates/release-lines.ts';
 import {
   hostnameLookup,
@@ -185,8 +185,6 @@ async function change(
       (await readAdvice(terminal, downtimeLines(client, all, group)));
     for (const line of downtime || []) terminal.print(line);
   }
-  if (patch?.install && patch.rollback === undefined)
-    for (const line of missingRollbackLines(all, group)) terminal.printError(line);
   const running = groups.filter(({ paused }) => paused === null).map(({ name }) => name);
   if (patch === null || patch.isPaused === true) {
     if (running.length > 0) terminal.printError(`Updates go on in: ${running.join(', ')}`);
