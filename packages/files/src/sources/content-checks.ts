@@ -5,7 +5,7 @@ import { tryOrNull } from '@muster/core/runtime/errors';
 export const maxSecretScanBytes = 64 * 1024;
 
 /** Matches library folders, whose test keys are public and so do not count as secrets. */
-const inLibrary = /(?:^|\/)(?:node_modules|site-packages|dist-packages)\//;
+const inLibrary = /(?:^|\/)(?:node_modules|site-packages|dist-packages|vendor)\//;
 const envName = /(?:^|\/)\.env(?:\.[^/]+)?$/;
 const exampleName = /\.(?:example|sample|template|dist|defaults|schema)$/;
 /** Matches a PEM private key. The data is required, because key parsers contain the header too. */
@@ -31,6 +31,20 @@ export function isEnvFile(path: string): boolean {
 /** Matches `NAME.env`, which has plain settings about as often as secrets. */
 export function isNamedEnvFile(path: string): boolean {
   return /[^/]\.env$/.test(path) && !exampleEnvName.test(path) && !isInLibrary(path);
+}
+
+/** Detects a literal value in a variable that is named like a secret, or a URL with a password. */
+export function hasSecretVariable(content: Buffer): boolean {
+  const named =
+    /^[ \t]*(?:export )?\w*(?:PASS(?:WORD|WD)?|SECRET|TOKEN|KEY|KEY_BASE)[ \t]*=[ \t]*["']?[^\s"'$]/im;
+  const text = content.toString();
+  return named.test(text) || /^[^#\n]*:\/\/[^\s/:@]*:[^\s/@$]+@/m.test(text);
+}
+
+/** Matches the files in which common tools keep their logins. */
+export function isLoginFile(path: string): boolean {
+  const name = /(?:^|\/)\.(?:netrc|pgpass|git-credentials|aws\/credentials)$/;
+  return name.test(path) && !isInLibrary(path);
 }
 
 export function hasResticPassword(path: string, content: Buffer): boolean {

@@ -10,10 +10,12 @@ import {
   hasEmbeddedPrivateKey,
   hasNpmToken,
   hasResticPassword,
+  hasSecretVariable,
   hasWindowsShebang,
   isClusterBackup,
   isEnvFile,
   isLfsPointer,
+  isLoginFile,
   isNamedEnvFile,
   isPrivateKey,
   maxSecretScanBytes,
@@ -35,6 +37,13 @@ interface ReadBundleOptions {
   readonly mayBeEmpty?: boolean;
 }
 
+/** A file that is refused unless it is deployed already, which only the caller can find out. */
+export interface LikelySecret {
+  readonly path: string;
+  /** The sentence names the file and the remedy. It has been given to `warn` too. */
+  readonly message: string;
+}
+
 /** A source whose files have been checked and hashed. */
 export interface HashedSource {
   readonly manifest: Manifest;
@@ -42,6 +51,7 @@ export interface HashedSource {
   /** Reads a file again. It may have changed since the manifest was made. */
   readonly read: FileChunkReader;
   readonly programs: readonly ProgramFile[];
+  readonly likelySecrets: readonly LikelySecret[];
   /** Whether a `!NAME` rule in the source's .musterignore names a path. */
   readonly isAllowed: (path: string) => boolean;
 }
@@ -97,6 +107,7 @@ export async function readBundle(
     label,
     read: readAgain(read, label),
     programs,
+    likelySecrets: refusals.likelySecrets,
     isAllowed: (path) => reading.rules.isAllowed(path),
   };
 }
@@ -226,12 +237,12 @@ function checkContent(file: FileSourceEntry, content: Buffer, reading: Reading):
     refuseSecret(file, reading);
   else if (isExecutable && hasWindowsShebang(path, content))
     warn(`${displayPath(label, path)} cannot run, because its lines end with CRLF: convert them`);
-  else if (hasEmbeddedPrivateKey(path, content) && !rules.isAllowed(listing.fileName ?? path))
-    warn(
-      `${displayPath(label, path)} has a private key, which admins and all machines can read: keep it in "musterctl secret"`,
-    );
-  else if ((isNamedEnvFile(path) || hasNpmToken(path, content)) && !rules.isAllowed(path))
-    refusals.warnOfEnvFile(path);
+  else if (rules.isAllowed(listing.fileName ?? path)) return;
+  else if (hasEmbeddedPrivateKey(path, content)) refusals.possibleSecret(path, 'has a private key');
+  else if (hasNpmToken(path, content) || isLoginFile(path))
+    refusals.possibleSecret(path, 'may have secrets');
+  else if (isNamedEnvFile(path))
+    refusals.possibleSecret(path, 'may have secrets', hasSecretVariable(content));
 }
 
 /** Names only the first, because pnpm makes thousands. */
@@ -279,6 +290,7 @@ const mostShown = 10;
 
 /** Collects the errors about the entries of one source, each with a suggested fix. */
 class SourceErrorCollector {
+  readonly likelySecrets: LikelySecret[] = [];
   readonly #listing: FileSourceListing;
   readonly #label: string;
   readonly #warn: (text: string) => void;
@@ -339,12 +351,15 @@ class SourceErrorCollector {
     this.#add(path, problem, 'keep it somewhere else');
   }
 
-  warnOfEnvFile(path: string): void {
-    if (this.#listing.kind === 'download') return;
-    const rule = escapeIgnorePattern(path);
-    this.#warn(
-      `${displayPath(this.#label, path)} may have secrets, and admins and all machines can read it: write "${rule}" or "!${rule}" into ${this.rulesFile}`,
-    );
+  /** A download is public already, and a source that is one file has been named on purpose. */
+  possibleSecret(path: string, problem: string, isLikely = true): void {
+    const { kind, fileName } = this.#listing;
+    if (kind === 'download') return;
+    const rule = escapeIgnorePattern(fileName ?? path);
+    const lines = fileName === null ? `"${rule}" or "!${rule}"` : `"!${rule}"`;
+    const message = `${displayPath(this.#label, path)} ${problem}, and admins and all machines can read it: use a secret, or write ${lines} into ${this.rulesFile}`;
+    this.#warn(message);
+    if (isLikely && fileName === null) this.likelySecrets.push({ path, message });
   }
 
   secret(path: string): void {

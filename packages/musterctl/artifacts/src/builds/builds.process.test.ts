@@ -72,6 +72,14 @@ test('an .npmrc is a source, unless it has a token that .musterignore does not a
   expect(await key()).not.toBe(allowed);
 });
 
+test('a file of secrets among the sources is refused, unless git ignores it', async () => {
+  write({ 'prod.env': 'TOKEN=abc' });
+  const err = expect.stringContaining('prod.env may have secrets');
+  expect(await run('plan shop/units')).toMatchObject({ status: 1, err });
+  write({ '.gitignore': 'prod.env\n' });
+  await key();
+});
+
 test('what an inner repository ignores is no source, and a failing git is an error', async () => {
   git('init');
   git('init', 'lib');

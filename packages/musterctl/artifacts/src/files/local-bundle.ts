@@ -3,6 +3,7 @@ import type { FileSource } from '@muster/core/files/sources';
 import type { Digest } from '@muster/core/model/bundle';
 import type { FileChunkReader } from '@muster/files/stream/pack';
 import type { ProgramFile } from '@muster/files/sources/foreign-programs';
+import type { LikelySecret } from '@muster/files/sources/read-bundle';
 
 export {
   changedWhileReadMessage,
@@ -33,6 +34,7 @@ export interface LocalBundle {
   readonly isAllowed?: (path: string) => boolean;
   /** Absent if the bundle comes from the cluster. */
   readonly programs?: readonly ProgramFile[];
+  readonly likelySecrets?: readonly LikelySecret[];
 }
 
 export type LocalBundles = ReadonlyMap<Digest, LocalBundle>;
