@@ -28,7 +28,8 @@ try_isolation() {
   for project in free shut; do confined_service "$project-idle" 'exec sleep infinity' CPUQuota=35%; done
   confined_service shut-web "exec $PROBE watch tcp/::1/8000 tcp/::1/8100" StateDirectory=shut-state \
     '[X-Fleet]' "Check=exec $PROBE check tcp/127.0.0.1/8000" CheckIntervalSec=30s CheckTimeoutSec=2min CheckStartSec=10min
-  confined_service shut-udp "exec $PROBE socket 8000 8100" StateDirectory=shut-state
+  confined_service shut-udp "exec $PROBE socket 8000 8100" StateDirectory=shut-state \
+    '[X-Fleet]' ShareData=/var/lib/shut-state
   printf '[Socket]\nListenDatagram=127.0.0.1:8101\n' | put "$DIR/package/shut/shut-udp.socket"
   for project in free shut; do apply_project "$project"; done
   is_same 'a run to foreign ports' "$(verdicts shut-idle "${foreign[@]}" tcp/127.0.0.1/22)" refused

@@ -9,6 +9,7 @@ import {
   projectDependencyWarnings,
 } from '@muster/core/projects/unit-dependencies';
 import { firstFewSentences } from '@muster/core/text/first-few';
+import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import type { ProjectPlanBody } from '@muster/protocol/bodies';
 import type { RevisionDraft } from './draft.ts';
 
@@ -57,12 +58,21 @@ function onDemandWarning(unit: string): string {
   return `other units start it on demand, but it is also launched, and so starts whenever it moves to another machine. Add ${loaded} under "units:" in muster.yaml, or ${launched} if that is intended`;
 }
 
-/** Refuses to launch a job that is evidently meant to be run by hand, such as a restore. */
-export function manualJobRefusals({ request, snapshot, last, limits }: RevisionDraft): string[] {
+/**
+ * Refuses to launch a job that may be meant to be run by hand, such as a restore: if it lacks the
+ * `[Install]` of its neighbours, or if the project has data that it could overwrite.
+ */
+export function manualJobRefusals(draft: RevisionDraft): string[] {
+  const { request, snapshot, last, limits, wanted } = draft;
   if (request.force === true || limits?.pool !== undefined) return [];
+  const othersHaveData = (job: string): boolean =>
+    [...wanted.units].some(
+      ([name, { hash }]) => name !== job && unitFactsIn(wanted, name, hash).dataToKeep.length > 0,
+    );
   const jobs = (request.units ?? []).filter(({ name, startHint }) => {
     const before = last?.units.get(name) ?? snapshot.units.get(name);
-    return startHint === 'manual-job' && before?.desiredState !== 'launched';
+    if (before?.desiredState === 'launched') return false;
+    return startHint === 'manual-job' || (startHint === 'unused-job' && othersHaveData(name));
   });
   return firstFewSentences(jobs, ({ name }) => {
     const [loaded, launched] = ['loaded', 'launched'].map((each) => quotedSettingsLine(name, each));

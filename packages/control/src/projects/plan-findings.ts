@@ -6,7 +6,9 @@ import {
   changedDirectoryHarms,
   endedBackupHarms,
   omittedDataHarms,
+  openedRouteHarms,
   renamedDirectoryHarms,
+  unappliedQuadletHarms,
   undecidedPathHarms,
 } from './revision-harms.ts';
 import type { RevisionDraft } from './draft.ts';
@@ -17,6 +19,7 @@ import {
   findPlacementWarnings,
 } from './plan-warnings.ts';
 import type { WarningFinder } from './plan-warnings.ts';
+import { sharedDataHarms } from './shared-data.ts';
 
 /**
  * A source of findings. Nobody reads the warnings of a sync or of `apply --yes`, so a finding is
@@ -32,6 +35,9 @@ const checks: readonly PlanCheck[] = [
   { isHarmful: true, find: undecidedPathHarms },
   { isHarmful: true, find: endedBackupHarms },
   { isHarmful: true, find: omittedDataHarms },
+  { isHarmful: true, find: sharedDataHarms },
+  { isHarmful: true, find: unappliedQuadletHarms },
+  { isHarmful: true, find: openedRouteHarms },
   {
     isHarmful: true,
     find: ({ snapshot, next, wanted }) =>

@@ -2,8 +2,8 @@ import { splitEmbedded, unquote } from '@muster/core/quadlet/stored-text';
 import type { UnitFile } from '@muster/core/unit-file/parser';
 import { parseUnitName } from '@muster/core/unit-file/unit-name';
 
-/** Warns of changed `.network` and `.volume` files, which podman reads only to create the object. */
-export function unappliedQuadletWarnings(before: UnitFile, after: UnitFile): string[] {
+/** Describes changed `.network` and `.volume` files, which podman reads only to create the object. */
+export function unappliedQuadletChanges(before: UnitFile, after: UnitFile): string[] {
   const old = splitEmbedded(before).embedded;
   return [...splitEmbedded(after).embedded].flatMap(([name, file]) => {
     const earlier = old.get(name);
@@ -11,8 +11,9 @@ export function unappliedQuadletWarnings(before: UnitFile, after: UnitFile): str
     if (earlier === undefined || kind === undefined) return [];
     const [was, is] = [podmanObject(name, earlier), podmanObject(name, file)];
     if (was.name !== is.name || was.settings === is.settings) return [];
-    const loss = kind === 'volume' ? ', which deletes its data' : '';
-    return `the change of ${name} has no effect where the ${kind} exists already: stop the units that use it, and run \`podman ${kind} rm ${is.name}\` on their machines${loss}`;
+    const [option, loss] =
+      kind === 'volume' ? ['VolumeName=', ', which deletes its data'] : ['NetworkName=', ''];
+    return `the change of ${name} has no effect where the ${kind} exists already: give it a new ${option}. Or stop the units that use it, run \`podman ${kind} rm ${is.name}\` on their machines${loss}, and apply with --force`;
   });
 }
 

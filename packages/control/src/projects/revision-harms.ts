@@ -11,7 +11,10 @@ import { parseUnitName, templateOf, templateOrName } from '@muster/core/unit-fil
 import { dataLocationOf, isPathAmong, isUsedByOther, leftDataHarms } from '../units/data-harms.ts';
 import type { Harm } from '../units/harms.ts';
 import { pinnedMachineName } from '../render/left-data.ts';
+import { lostDirectiveHarms } from '../routes/route-warnings.ts';
+import { routeCheckInputOfRevision } from '../routes/routing-change.ts';
 import type { RevisionDraft } from './draft.ts';
+import { unappliedQuadletChanges } from './restart-effects.ts';
 
 /** Returns the units that get a new file, without templates, whose instances get it too. */
 function unitsWithNewFile({ due }: RevisionDraft): RevisionDraft['due'] {
@@ -25,7 +28,7 @@ function contentOf({ next, wanted }: RevisionDraft): UnitsWithFiles {
 }
 
 /** A file of an earlier revision only warns, because reverting a commit is how a sync rolls back. */
-function hasEarlierFile({ snapshot, project, next }: RevisionDraft, unit: string): boolean {
+export function hasEarlierFile({ snapshot, project, next }: RevisionDraft, unit: string): boolean {
   const earlier = [...(snapshot.projectRevisions.get(project.name)?.values() ?? [])];
   return earlier.some(({ units }) => units.get(unit)?.hash === next.units.get(unit)?.hash);
 }
@@ -143,4 +146,23 @@ export function omittedDataHarms(draft: RevisionDraft): Harm[] {
       isDeployed: omittedBy(snapshot, unit).includes(path),
     })),
   );
+}
+
+/** Finds the changes of volumes and networks that a machine has created already. */
+export function unappliedQuadletHarms(draft: RevisionDraft): Harm[] {
+  const { snapshot } = draft;
+  const after = contentOf(draft);
+  return unitsWithNewFile(draft).flatMap(({ name: unit }) => {
+    if (dataLocationOf(snapshot, unit) === null && !currentFactsOf(snapshot, unit).isGlobal)
+      return [];
+    return unappliedQuadletChanges(currentFileOf(snapshot, unit), currentFileOf(after, unit)).map(
+      (message) => ({ unit, message, consent: null, isDeployed: hasEarlierFile(draft, unit) }),
+    );
+  });
+}
+
+/** A dropped unit counts even if it is not pruned, because a new one may be its successor. */
+export function openedRouteHarms(draft: RevisionDraft): Harm[] {
+  const destroyed = [...draft.next.dropped.keys()].filter((unit) => draft.last?.units.has(unit));
+  return lostDirectiveHarms(draft.snapshot, routeCheckInputOfRevision({ ...draft, destroyed }));
 }

@@ -1,11 +1,16 @@
+import { dataToShare } from '@muster/core/options/sticky';
+import type { Unit } from '@muster/core/model/unit';
 import { groupBy } from '@muster/core/runtime/group-by';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import type { UnitFacts } from '@muster/core/unit-facts/unit-facts';
 import { isSystemdTrue, lastOption, tryParseUnitFile } from '@muster/core/unit-file/parser';
 import { parseUnitName, templateOf, templateOrName } from '@muster/core/unit-file/unit-name';
+import { isPathAmong } from '../units/data-harms.ts';
+import type { Harm } from '../units/harms.ts';
 import type { RevisionDraft } from './draft.ts';
+import { hasEarlierFile } from './revision-harms.ts';
 
-/** A unit as it will be after the change. */
+/** A unit before or after the change. */
 interface Member {
   readonly name: string;
   readonly project: string | null;
@@ -13,23 +18,57 @@ interface Member {
   readonly text: string | undefined;
 }
 
-/** Returns a function that warns of the data directories that a changed unit shares by mistake. */
-export function sharedDataDirWarner(draft: RevisionDraft): (unit: string) => string[] {
+/** A directory that a unit shares with another one in a way that cannot work. */
+interface Sharing {
+  readonly unit: string;
+  readonly path: string;
+  readonly kind: keyof typeof consequences;
+  readonly other: Member;
+}
+
+const consequences = {
+  project: "on one machine they would change each other's data: choose another directory",
+  machine: 'it may run on another machine: tie them together with MachineOf=',
+  user: 'it runs as another user, so each start takes it from the other: give both the same User=',
+};
+
+/** Finds the data directories that a changed unit shares by mistake. */
+export function sharedDataHarms(draft: RevisionDraft): Harm[] {
   const { snapshot, wanted, next, due, destroyed, predecessors } = draft;
   const project = draft.project.name;
-  if (!due.some(({ name, hash }) => unitFactsIn(wanted, name, hash).data.length > 0))
-    return () => [];
-  const gone = new Set([...destroyed, ...predecessors]);
-  const members = new Map<string, Member>();
-  for (const { name, hash, desiredState, ...unit } of snapshot.units.values()) {
-    if (desiredState === 'inactive' || gone.has(name) || next.units.has(name)) continue;
+  if (!due.some(({ name, hash }) => unitFactsIn(wanted, name, hash).data.length > 0)) return [];
+  const stored = ({ name, hash, ...unit }: Unit): [string, Member] => {
     const [facts, text] = [unitFactsIn(snapshot, name, hash), snapshot.files.get(hash)];
-    members.set(name, { name, project: unit.project?.name ?? null, facts, text });
-  }
+    return [name, { name, project: unit.project?.name ?? null, facts, text }];
+  };
+  const active = [...snapshot.units.values()].filter((unit) => unit.desiredState !== 'inactive');
+  const before = new Map(active.map(stored));
+  const gone = new Set([...destroyed, ...predecessors, ...next.units.keys()]);
+  const members = new Map([...before].filter(([name]) => !gone.has(name)));
   for (const [name, { hash, desiredState }] of next.units) {
     const [facts, text] = [unitFactsIn(wanted, name, hash), wanted.files.get(hash)];
     if (desiredState !== 'inactive') members.set(name, { name, project, facts, text });
   }
+  const deployed = [...before.values()].filter(
+    (unit) => unit.project === project || next.units.has(unit.name),
+  );
+  const known = findSharing(before, deployed);
+  const changed = due.flatMap(({ name }) => members.get(name) ?? []);
+  return findSharing(members, changed).map(({ unit, path, kind, other }) => {
+    const owner = other.project === null ? 'no project' : `project ${other.project}`;
+    const user = templateOrName(other.name) + (kind === 'project' ? ` of ${owner}` : '');
+    return {
+      unit,
+      message: `${user} uses ${path} too, but ${consequences[kind]}`,
+      consent: `ShareData=${path}`,
+      isDeployed:
+        known.some((each) => each.path === path && each.kind === kind) ||
+        hasEarlierFile(draft, unit),
+    };
+  });
+}
+
+function findSharing(members: ReadonlyMap<string, Member>, units: readonly Member[]): Sharing[] {
   const uses = [...members.values()].flatMap((member) =>
     member.facts.data.map((path) => ({ path, member })),
   );
@@ -42,38 +81,38 @@ export function sharedDataDirWarner(draft: RevisionDraft): (unit: string) => str
       ),
     ]),
   );
-  return (name) => {
-    const unit = members.get(name);
-    if (unit === undefined) return [];
-    return [...new Set(unit.facts.data)].flatMap((path) => {
-      const others = (users.get(path) ?? []).filter(
-        (each) => templateOrName(each.name) !== templateOrName(unit.name),
-      );
-      const problems = others
+  return units.flatMap((unit) =>
+    [...new Set(unit.facts.data)].flatMap((path) =>
+      (users.get(path) ?? [])
+        .filter((each) => templateOrName(each.name) !== templateOrName(unit.name))
         .slice(0, 20)
-        .flatMap((other) => problemOf(unit, other, path, members) ?? []);
-      return problems.slice(0, 1);
-    });
-  };
+        .flatMap((other) => {
+          const kind = problemOf(unit, other, members);
+          if (kind === null || sharesOnPurpose(unit, path) || sharesOnPurpose(other, path))
+            return [];
+          return { unit: unit.name, path, kind, other };
+        })
+        .slice(0, 1),
+    ),
+  );
 }
 
 function problemOf(
   unit: Member,
   other: Member,
-  path: string,
   members: ReadonlyMap<string, Member>,
-): string | null {
-  const shared = `${templateOrName(other.name)} uses ${path} too`;
-  if (other.project !== unit.project) {
-    const owner = other.project === null ? 'no project' : `project ${other.project}`;
-    return `${shared}, and belongs to ${owner}: on one machine they would change each other's data`;
-  }
+): Sharing['kind'] | null {
+  // With Sticky=no, the data are a cache or on shared storage.
+  const mayBeApart = unit.facts.mayLoseData && other.facts.mayLoseData;
+  if (other.project !== unit.project) return 'project';
   const isTied = [unit, other].some(({ facts }) => facts.isGlobal) || areTied(unit, other, members);
-  if (!isTied)
-    return `${shared}, but may run on another machine: tie them together with MachineOf=`;
+  if (!isTied && !mayBeApart) return 'machine';
   const [own, theirs] = [userOf(unit), userOf(other)];
-  if (own.name === theirs.name || !(own.isDynamic || theirs.isDynamic)) return null;
-  return `${shared}, but as another user, so each start takes it from the other: give both the same User=`;
+  return own.name !== theirs.name && (own.isDynamic || theirs.isDynamic) ? 'user' : null;
+}
+
+function sharesOnPurpose({ name, text }: Member, path: string): boolean {
+  return isPathAmong(dataToShare(tryParseUnitFile(text) ?? { options: [] }, name), path);
 }
 
 /** Two units are tied if `MachineOf=` or `MachineID=` leads both to the same unit or machine. */

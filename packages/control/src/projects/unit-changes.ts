@@ -20,7 +20,6 @@ import type { UnitFile } from '@muster/core/unit-file/parser';
 import { templateOf } from '@muster/core/unit-file/unit-name';
 import type { PlannedUnitChangeBody } from '@muster/protocol/bodies';
 import type { RevisionDraft } from './draft.ts';
-import { unappliedQuadletWarnings } from './restart-effects.ts';
 import { withStoppedDependents } from './stopped-dependents.ts';
 import { unitCredentialWarnings } from '../credentials/credential-uses.ts';
 
@@ -105,8 +104,6 @@ function written(
   // A hand-added instance stays, so it is reported only if it loses a file of its own.
   const byHand = isAdopted ? null : changeByHand(draft, name, hash);
   const after = fileOf(draft, hash);
-  const isChanged = current !== null && current.hash !== hash;
-  const unapplied = isChanged ? unappliedQuadletWarnings(fileOf(draft, current.hash), after) : [];
   const common = {
     unit: name,
     ...nothing,
@@ -116,7 +113,7 @@ function written(
     isGlobal,
     ...(next.dropped.has(name) && { isLeft: true as const }),
     byHand: byHand === addedByHand ? null : byHand,
-    warnings: current?.hash === hash ? unset : [...warnings, ...unset, ...unapplied],
+    warnings: current?.hash === hash ? unset : [...warnings, ...unset],
   };
   if (current === null) return { ...common, action: 'create' };
   const older = hashesInUse(draft, current)

@@ -6,6 +6,8 @@ import { findProxyUnit } from '@muster/core/routes/proxy-unit';
 import { shortList } from '@muster/core/text/first-few';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { isSurgeName } from '@muster/core/unit-file/surge-name';
+import { parseUnitName } from '@muster/core/unit-file/unit-name';
+import type { Harm } from '../units/harms.ts';
 import { replacedUnitNames } from './decide-claim.ts';
 import type { RouteCheckInput, PendingUnitWrite } from './routing-change.ts';
 
@@ -75,26 +77,61 @@ export function lostRouteWarnings(
   ];
   const served = Map.groupBy(after.flatMap(routesOf), routeKey);
   const hasProxy = after.some(({ facts }) => facts.routing.proxy);
-  const newHosts = hostsOf(change.units.flatMap(routesOf)).filter(
-    (host) => !snapshot.routes.get(host)?.paths.length && !hasDirectives(snapshot, host),
-  );
   const warningsOf = (unit: PendingUnitWrite): string[] => {
     const lost = routesOf(unit).filter((route) => !served.has(routeKey(route)));
-    const next = change.units.filter(({ name }) => name === unit.name).flatMap(routesOf);
-    // A unit that loses routes may have been renamed, so any new host could be its replacement.
-    const open = newHosts.filter((host) => lost.length > 0 || hostsOf(next).includes(host));
-    const guarded = hostsOf(routesOf(unit)).filter((host) => hasDirectives(snapshot, host));
     const orphans = unit.facts.routing.proxy && !hasProxy ? hostsWithOwners(after) : [];
     return [
       lost.length > 0 && `no unit serves ${shortList(lost.map(nameOf))} any more`,
-      open.length > 0 &&
-        guarded.length > 0 &&
-        `${shortList(guarded.map((host) => hostCredentialName('directives', host)))} does not apply to ${shortList(open)}, so a password or access list in it does not either: set ${hostCredentialName('directives', open[0] ?? '')} first`,
       ...lostRuleWarnings(routesOf(unit), served),
       orphans.length > 0 && `no proxy is left to serve ${shortList(orphans)}`,
     ].filter((warning) => warning !== false);
   };
   return new Map(before.map((unit) => [unit.name, warningsOf(unit)]));
+}
+
+/**
+ * Finds the routes that would serve a unit under a host without directives, although its earlier
+ * host has some. Directives are secret, so any of them may be a password or an access list.
+ */
+export function lostDirectiveHarms(snapshot: ClusterSnapshot, change: RouteCheckInput): Harm[] {
+  const isGuarded = ({ host }: Route): boolean => hasDirectives(snapshot, host);
+  const serves = ({ redirectTo }: Route): boolean => redirectTo === undefined;
+  const storedRoutes = (name: string): Route[] => {
+    const { routing } = unitFactsIn(snapshot, name, snapshot.units.get(name)?.hash ?? '');
+    return (routing.routes ?? []).filter(serves);
+  };
+  const before = [...replacedUnitNames(change)].flatMap(storedRoutes);
+  const kept = new Set(
+    change.units.flatMap(routesOf).filter(serves).filter(isGuarded).map(routeKey),
+  );
+  const lost = before.filter((route) => isGuarded(route) && !kept.has(routeKey(route)));
+  const known = new Set(before.map(routeKey));
+
+  return change.units.flatMap((unit) => {
+    const own = storedRoutes(unit.name);
+    // A new unit may be the renamed owner of any lost route. One with an open route hid nothing else.
+    const earlier =
+      own.length === 0 || !own.every(isGuarded)
+        ? lost.find((route) => own.length === 0 || hostsOf(own).includes(route.host))
+        : own[0];
+    if (earlier === undefined || parseUnitName(unit.name).isTemplate) return [];
+    const open = routesOf(unit)
+      .filter((route) => serves(route) && !isGuarded(route) && !known.has(routeKey(route)))
+      .find((route) => !decidesAccess(route, earlier));
+    if (open === undefined) return [];
+    const [old, wanted] = [earlier, open].map(({ host }) => hostCredentialName('directives', host));
+    return {
+      unit: unit.name,
+      message: `${old} does not apply to ${open.host}, so a password or access list in it would not either: set the secret ${wanted} first`,
+      consent: open.allow === undefined ? 'RouteAllow=0.0.0.0/0 ::/0' : null,
+    };
+  });
+}
+
+/** Whether a route admits everyone on purpose, or has a new rule in place of the directives. */
+function decidesAccess(route: Route, earlier: Route): boolean {
+  const isPublic = route.allow?.some((list) => list.split(' ').includes('0.0.0.0/0')) === true;
+  return isPublic || (['auth', 'allow'] as const).some((rule) => route[rule] && !earlier[rule]);
 }
 
 /** @param served - the routes after the change, by `routeKey` */

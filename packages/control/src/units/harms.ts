@@ -8,14 +8,14 @@ export interface Harm {
   readonly unit: string;
   /** The sentence describes the harm, and says how to avoid it. */
   readonly message: string;
-  /** The line with which the file accepts it. */
-  readonly consent: string;
+  /** The line with which the file accepts it. Null if only the remedy makes sense. */
+  readonly consent: string | null;
   /** The same has been deployed before. It then only warns, so that it blocks no urgent fix. */
   readonly isDeployed?: boolean;
 }
 
 export function describeHarm({ message, consent }: Harm): string {
-  return `${message}. To accept that, add ${consent} to [X-Fleet]`;
+  return consent === null ? message : `${message}. To accept that, add ${consent} to [X-Fleet]`;
 }
 
 export function harmRefusals(harms: readonly Harm[]): string[] {

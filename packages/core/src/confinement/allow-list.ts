@@ -419,7 +419,8 @@ const table: Readonly<Record<string, readonly (readonly [names: string, rule: Ru
     ['Service', started()],
   ],
   'X-Fleet': [
-    ['MachineMetadata PreferMetadata AvoidMetadata Spread Sticky LeaveData Once OnPartition', any],
+    ['MachineMetadata PreferMetadata AvoidMetadata Spread Sticky Once OnPartition', any],
+    ['LeaveData ShareData', any],
     ['Reschedule RescheduleLimit', any],
     ['RescheduleDelaySec RescheduleMaxDelaySec RescheduleResetSec', any],
     ['MaxUnavailable MinReadySec DrainSec Rollback CanarySec', any],

@@ -236,6 +236,7 @@ export const fleetOptions = [
   'Global',
   'Sticky',
   'LeaveData',
+  'ShareData',
   ...backupOptionNames,
   'Once',
   'Files',

@@ -28,7 +28,16 @@ export function readStickyOption(
 
 /** Returns the directories and volumes that `LeaveData=` allows a change to leave behind. */
 export function dataToLeave(file: UnitFile, name: string): string[] {
-  return optionValues(file, fleetSection, 'LeaveData')
+  return pathsInOption(file, name, 'LeaveData');
+}
+
+/** Returns the directories and volumes that `ShareData=` allows other units to use too. */
+export function dataToShare(file: UnitFile, name: string): string[] {
+  return pathsInOption(file, name, 'ShareData');
+}
+
+function pathsInOption(file: UnitFile, name: string, option: string): string[] {
+  return optionValues(file, fleetSection, option)
     .flatMap(splitArguments)
     .map((path) => normalised(path, name));
 }

@@ -126,7 +126,7 @@ test('BackupStop=yes restarts the services that require the unit, but repeats no
   await ctl('credential set shop-backup.env backup.env');
   await apply('shop', {
     'db.service': sticky('Backup=2099-01-01\nBackupStop=yes') + notes,
-    'seed.service': `${job}RemainAfterExit=yes\n${needs('BindsTo', 'db')}${notes}`,
+    'seed.service': `${job}RemainAfterExit=yes\n${needs('BindsTo', 'db')}Once=no\n${notes}`,
     'migrate.service': job + needs('Requires', 'db') + notes,
     'web.service': sleeps + needs('Requires', 'db') + needs('Requires', 'migrate') + notes,
     'front.service': sleeps + needs('PartOf', 'web') + notes,

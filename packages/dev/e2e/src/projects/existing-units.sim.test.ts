@@ -94,6 +94,14 @@ describe('a job that lies in the folder', () => {
     expect(await warnings()).toEqual([expect.stringMatching(/^restore.service: nothing enables/)]);
   });
 
+  test('is refused in any folder if another unit has data', async () => {
+    const db = `${daemon}StateDirectory=db\n`;
+    const { refusals } = await cluster.plan(
+      await read({ 'db.service': db, 'restore.service': job }),
+    );
+    expect(refusals).toEqual([expect.stringContaining('restore.service would run now')]);
+  });
+
   test('is refused when it loses its timer', async () => {
     await apply({ ...files, 'restore.timer': timer });
     rmSync(join(directory, 'restore.timer'));

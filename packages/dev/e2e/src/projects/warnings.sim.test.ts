@@ -24,6 +24,10 @@ async function warnings(
   return changes.flatMap((change) => change.warnings).filter((text) => about.test(text));
 }
 
+async function refusals(request: ProjectApplyRequest, project = 'shop') {
+  return (await cluster.plan(request, project)).refusals;
+}
+
 describe('the instances of a route', () => {
   const split = /each instance has its own/;
   const route = 'Ports=auto\nRoute=shop.example.org';
@@ -56,46 +60,90 @@ describe('the instances of a route', () => {
 describe('a data directory', () => {
   const shared = /uses .* too/;
 
-  test('of another project is named', async () => {
+  test('of another project is refused, unless it is shared on purpose or deployed', async () => {
     await cluster.apply({ units: [withData('web')] });
-    expect(await warnings({ units: [withData('stage')] }, shared, 'staging')).toEqual([
-      has('web.service uses /var/lib/blog too, and belongs to project shop'),
-    ]);
+    const message = has('web.service of project shop uses /var/lib/blog too');
+    const units = [withData('stage')];
+    expect(await refusals({ units }, 'staging')).toEqual([message]);
+    const accepted = [withData('stage', 'ShareData=/var/lib/blog')];
+    expect(await refusals({ units: accepted }, 'staging')).toEqual([]);
+
+    await cluster.apply({ units, force: true }, 'staging');
+    const changed = { units: [withData('web', '', 'Nice=1')] };
+    expect(await refusals(changed)).toEqual([]);
+    expect(await warnings(changed, shared)).toEqual([has('of project staging')]);
   });
 
   test.each([
     ['are not tied', '', '', 'tie them together with MachineOf='],
     ['have two dynamic users', 'MachineOf=web.service', 'DynamicUser=yes', 'the same User='],
-  ])('is named if its units %s', async (_, fleet, lines, remedy) => {
+  ])('is refused if its units %s', async (_, fleet, lines, remedy) => {
     const units = [withData('web', '', lines), withData('migrate', fleet, lines)];
-    expect(await warnings({ units }, shared)).toEqual([has(remedy), has(remedy)]);
+    expect(await refusals({ units })).toEqual([has(remedy), has(remedy)]);
   });
 
   test('may be shared by tied units of one user, by instances, and with a renamed unit', async () => {
     const user = 'DynamicUser=yes\nUser=blog';
     const tied = [withData('web', '', user), withData('migrate', 'MachineOf=web.service', user)];
     const instances = template('db', 2, 'v1', 'Sticky=yes\n[Service]\nStateDirectory=db');
-    expect(await warnings({ units: [...tied, ...instances] }, shared)).toEqual([]);
+    expect(await refusals({ units: [...tied, ...instances] })).toEqual([]);
     await cluster.apply({ units: [withData('web')] });
-    expect(await warnings({ units: [withData('site')] }, shared)).toEqual([]);
+    expect(await refusals({ units: [withData('site')] })).toEqual([]);
+  });
+});
+
+describe('the directives of a host', () => {
+  const web = (lines: string, name = 'web'): Units[number] =>
+    service(name, 'v1', `Ports=auto\n${lines}`);
+  const lost = has('route-haproxy.a.test does not apply to b.test');
+
+  beforeEach(async () => {
+    await cluster.apply({ units: [web('Route=a.test')] });
+    await cluster.setCredential('route-haproxy.a.test', 'http-request deny');
+  });
+
+  test.each([
+    ['a renamed host', web('Route=b.test')],
+    ['a host that the old one redirects to', web('Route=b.test\nRouteRedirectFrom=a.test')],
+    ['a second host', web('Route=a.test\nRoute=b.test')],
+    ['a renamed unit and host', web('Route=b.test', 'site')],
+    ['a unit that is launched later', { ...web('Route=b.test'), desiredState: 'loaded' as const }],
+  ])('are needed for %s', async (_, unit) => {
+    expect(await refusals({ units: [unit] })).toEqual([lost]);
+    await cluster.setCredential('route-haproxy.b.test', 'http-request deny');
+    expect(await refusals({ units: [unit] })).toEqual([]);
+  });
+
+  test.each([
+    ['a host that is public on purpose', [web('Route=b.test\nRouteAllow=0.0.0.0/0 ::/0')]],
+    ['a host with a new rule', [web('Route=b.test\nRouteAuth=staff')]],
+    ['a redirect', [web('Route=a.test\nRouteRedirectFrom=b.test')]],
+    ['another unit', [web('Route=a.test'), web('Route=b.test', 'blog')]],
+  ])('are not needed for %s', async (_, units) => {
+    expect(await refusals({ units })).toEqual([]);
+  });
+
+  test('are not replaced by a rule that the unit had too', async () => {
+    await cluster.apply({ units: [web('Route=a.test\nRouteAllow=10.0.0.0/8')] });
+    expect(await refusals({ units: [web('Route=b.test\nRouteAllow=10.0.0.0/8')] })).toEqual([
+      expect.stringMatching(/set the secret route-haproxy.b.test first$/),
+    ]);
+  });
+
+  test('block no later change of a host that lacks them', async () => {
+    const both = 'Route=a.test\nRoute=b.test';
+    await cluster.apply({ units: [web(both)], force: true });
+    expect(await refusals({ units: [web(`${both}\nDrainSec=1`)] })).toEqual([]);
   });
 });
 
 describe('a plan names', () => {
-  const lost = /any more|does not apply|no proxy is left/;
+  const lost = /any more|no proxy is left/;
 
   test('a host that loses its route, but none that goes to another unit', async () => {
     await cluster.apply({ units: [routed('web', 'a.test', 'b.test', 'c.test')] });
     const units = [routed('web', 'a.test'), routed('api', 'b.test')];
     expect(await warnings({ units }, lost)).toEqual(['no unit serves c.test any more']);
-  });
-
-  test('directives that a new host of the unit does not get', async () => {
-    await cluster.apply({ units: [routed('web', 'a.test')] });
-    await cluster.setCredential('route-haproxy.a.test', 'http-request deny');
-    expect(await warnings({ units: [routed('web', 'a.test', 'b.test')] }, lost)).toEqual([
-      has('route-haproxy.a.test does not apply to b.test'),
-    ]);
   });
 
   test('the hosts of other projects that lose their proxy', async () => {
@@ -110,7 +158,6 @@ describe('a plan names', () => {
 });
 
 test('a new misspelt option is refused unless forced, and a known or foreign one is not', async () => {
-  const refusals = async (request: ProjectApplyRequest) => (await cluster.plan(request)).refusals;
   const units = [service('a', 'v1', 'OnPartiton=stop')];
   expect(await refusals({ units })).toEqual([has('the nearest known option is OnPartition')]);
   expect(await refusals({ units: [service('a', 'v1', 'Team=payments')] })).toEqual([]);
@@ -119,8 +166,14 @@ test('a new misspelt option is refused unless forced, and a known or foreign one
   expect(await refusals({ units: [service('a', 'v2', 'OnPartiton=stop')] })).toEqual([]);
 });
 
+test('a protective option in the wrong section is refused only when it is new', async () => {
+  const misplaced = (version: string) => [service('a', version, '[Service]\nBackup=daily')];
+  expect(await refusals({ units: misplaced('v1') })).toEqual([has('Backup in [Service]')]);
+  await cluster.apply({ units: misplaced('v1'), force: true });
+  expect(await refusals({ units: misplaced('v2') })).toEqual([]);
+});
+
 test('a layer that has named itself is taken away only by force or by an undo', async () => {
-  const refusals = async (request: ProjectApplyRequest) => (await cluster.plan(request)).refusals;
   const layer = '[X-Layer]\nName=archive';
   const units = template('db', 2, 'v1');
   await cluster.apply({ units });

@@ -38,7 +38,7 @@ import {
 import { readUnitFile } from './read-unit-file.ts';
 import { fetchUnitsForArguments, matchUnits } from './select-units.ts';
 import { instanceNeededHint } from './template-hint.ts';
-import { addTemplatesOfInstances, findUnitSources, ignoredDropInWarnings } from './unit-sources.ts';
+import { addTemplatesOfInstances, findUnitSources, unreadDropIns } from './unit-sources.ts';
 import type { UnitArgumentSource } from './unit-sources.ts';
 import { findLineOfMessage } from '@muster/cli-base/output/line-of-message';
 import { printUnkeptVolumeWarnings } from '@muster/cli-base/output/volume-warnings';
@@ -123,7 +123,9 @@ export async function sendUnits<
   send: (requests: readonly UnitWriteRequest[], bundles: LocalBundles) => Promise<T>,
 ): Promise<SendUnitsResult<T>> {
   const client = context.connect();
-  const found = readSources(context, await replacePatterns(client, args));
+  const { sources: found, unread } = readSources(context, await replacePatterns(client, args));
+  if (unread.length > 0 && !force) await refuseNewFiles(client, found, unread, replace);
+  for (const text of unread) context.terminal.printError(`warning: ${text}`);
   if (rolling && !replace) throw new UsageError('--rolling has an effect with --replace only');
   if (replace) refuseWithoutContent(found);
   if (replace && desiredState === 'loaded') await refuseLaunched(context, found);
@@ -157,11 +159,12 @@ export async function sendUnits<
 /**
  * Finds the unit files that the arguments name. Unlike `apply`, these verbs remove nothing, so an
  * ignored file causes only a warning, and links may point anywhere.
+ * @returns `unread` describes the drop-ins that do not count
  */
 function readSources(
   { terminal, programName }: CommandContext,
   args: readonly string[],
-): readonly UnitArgumentSource[] {
+): { sources: readonly UnitArgumentSource[]; unread: string[] } {
   const { sources, problems, environment, build, keptTogetherBy } = findUnitSources(args);
   if (environment !== undefined)
     throw new UsageError(`the files are for the environment ${environment}: use "musterctl apply"`);
@@ -169,19 +172,33 @@ function readSources(
     throw new UsageError(`${keptTogetherBy} has "together:", which needs "musterctl apply"`);
   if (build !== undefined)
     throw new UsageError(`${build.place.path} has "build:", which only "musterctl apply" runs`);
+  const unread = unreadDropIns(sources);
   for (const problem of problems) {
     const text = formatProblem(problem);
     if (problem.kind === 'unreadable')
       throw new UsageError(problem.line === null ? `cannot read ${text}` : text);
-    if (problem.kind === 'unused') terminal.printError(`warning: ${text}`);
+    if (problem.kind === 'unused' && /\.d(?:\/[^/]*)?$/.test(problem.path)) unread.push(text);
+    else if (problem.kind === 'unused') terminal.printError(`warning: ${text}`);
     if (problem.kind === 'invalid') terminal.printError(text);
   }
   if (problems.some(({ kind }) => kind === 'invalid'))
     throw alreadyReportedError(programName, 'nothing was stored');
   if (problems.length > 0 && sources.length === 0)
     throw new UsageError(`there is no unit file in ${args.join(', ')}`);
-  for (const warning of ignoredDropInWarnings(sources)) terminal.printError(warning);
-  return sources;
+  return { sources, unread };
+}
+
+/** Refuses to store a file without its drop-ins, which may protect it. A stored unit still starts. */
+async function refuseNewFiles(
+  client: ApiClient,
+  sources: readonly UnitArgumentSource[],
+  unread: readonly string[],
+  replace: boolean,
+): Promise<void> {
+  const names = sources.map(({ name }) => name);
+  const stored = new Set((await fetchUnitsForArguments(client, names)).map(({ name }) => name));
+  if (!replace && names.every((name) => stored.has(name))) return;
+  throw new CommandFailedError(`${unread.join('\n')}\nNothing was stored.`);
 }
 
 /** Returns the units that `start` should only load. Launched ones are excluded, to keep running. */

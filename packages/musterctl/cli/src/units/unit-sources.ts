@@ -87,8 +87,8 @@ export function findUnitSources(args: readonly string[]): FoundUnitSources {
   return { sources: eachOnce(sources), problems, directories, ...names };
 }
 
-/** Returns a warning for each directory of drop-ins beside a file that is read on its own. */
-export function ignoredDropInWarnings(sources: readonly UnitArgumentSource[]): string[] {
+/** Describes each directory of drop-ins beside a file that is read on its own. */
+export function unreadDropIns(sources: readonly UnitArgumentSource[]): string[] {
   const merged = new Set(sources.map((source) => source.merged?.path));
   const files = sources.flatMap(({ name, path: file, template }) => {
     if (file !== null) return merged.has(file) ? [] : [file];
@@ -103,7 +103,7 @@ export function ignoredDropInWarnings(sources: readonly UnitArgumentSource[]): s
     .filter((file) => existsSync(`${file}.d`))
     .map(
       (file) =>
-        `warning: ${file}.d is not read: drop-ins count only if you name the directory ${path.dirname(file)}/`,
+        `${file}.d is not read: drop-ins count only if you name the directory ${path.dirname(file)}/`,
     );
 }
 

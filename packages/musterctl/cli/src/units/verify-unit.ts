@@ -1,6 +1,7 @@
 import { checkUnitFile } from '@muster/core/lint/check-unit-file';
 import { companionWarnings, onceJobMisuses } from '@muster/core/options/companions';
 import type { CompanionUnit } from '@muster/core/options/companions';
+import { ignoredProtections } from '@muster/core/options/ignored-protections';
 import { parseRequirements, unknownOptionWarnings } from '@muster/core/options/requirements';
 import { UnitFileSyntaxError } from '@muster/core/runtime/errors';
 import { tagsToPin } from '@muster/core/quadlet/choose-pins';
@@ -53,7 +54,7 @@ export function verifyUnit(name: string, text: string, others: KnownOthers = {})
       others.isInProject ? withStandInPins(name, file) : file,
       name,
     );
-    const unknown = new Set(unknownOptionWarnings(file));
+    const unknown = new Set([...unknownOptionWarnings(file), ...ignoredProtections(file)]);
     const lineFor = (message: string): number | null => findLineOfMessage(message, located);
     const misuses = onceJobMisuses(file, name, (unit) => {
       const known = findUnit(unit);

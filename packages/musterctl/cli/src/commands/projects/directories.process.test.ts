@@ -83,11 +83,40 @@ test('start follows a link to anywhere, and lint refuses it in a project', async
   expect([(await lint('a')).status, (await lint('a', 'b')).status]).toEqual([0, 1]);
 });
 
-test('a single file is read without its drop-ins, with a warning', async () => {
+test('a file is not stored without its drop-ins, but a stored unit starts', async () => {
   writeFiles(cli().dir, { 'a/web@.service.d/1.conf': '[Service]\nNice=1\n' });
-  expect((await cli().musterctl('start', 'a/web@1')).err).toBe(
-    'warning: a/web@.service.d is not read: drop-ins count only if you name the directory a/\n',
-  );
+  const text = 'a/web@.service.d is not read: drop-ins count only if you name the directory a/\n';
+  const refused = { status: 1, err: expect.stringContaining(text) };
+  expect(await cli().musterctl('start', 'a/web@1')).toMatchObject(refused);
+  expect(await stateOf('web@1')).toBeUndefined();
+
+  await cli().musterctl('submit', '--force', 'a/web@1');
+  expect(await cli().musterctl('start', 'a/web@1')).toMatchObject({
+    status: 0,
+    err: `warning: ${text}`,
+  });
+  expect(await cli().musterctl('start', '--replace', 'a/web@1')).toMatchObject(refused);
+});
+
+test('start refuses a directory with a misnamed drop-in', async () => {
+  writeFiles(cli().dir, { 'a/job.d/1.conf': '[X-Fleet]\nSticky=yes\n' });
+  const err = expect.stringContaining('rename it to job.service.d');
+  expect(await cli().musterctl('start', 'a')).toMatchObject({ status: 1, err });
+});
+
+test('submit refuses a file that newly loses a protection', async () => {
+  const submit = async (lines: string, ...flags: string[]) => {
+    writeFiles(cli().dir, { 'x.service': `${simple}[X-Fleet]\nPorts=auto\n${lines}\n` });
+    return cli().musterctl('submit', '--replace', ...flags, 'x.service');
+  };
+  const refusal = (text: string) => ({ status: 1, err: expect.stringContaining(text) });
+  expect(await submit('Stiky=yes')).toMatchObject(refusal('nearest known option is Sticky'));
+  await submit('Stiky=yes', '--force');
+  expect(await submit('Stiky=yes\nRoute=a.test')).toMatchObject({ status: 0 });
+
+  writeFiles(cli().dir, { 'deny.cfg': 'http-request deny\n' });
+  await cli().musterctl('secret', 'set', 'route-haproxy.a.test', 'deny.cfg');
+  expect(await submit('Route=b.test')).toMatchObject(refusal('does not apply to b.test'));
 });
 
 test('lint says so if systemd-analyze is missing', async () => {

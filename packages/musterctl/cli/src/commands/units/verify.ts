@@ -34,11 +34,7 @@ import { staleUnitsWarnings } from '@muster/new-project/application-inputs';
 import { checkQuadlets } from '../../units/check-quadlets.ts';
 import { podmanNetworkWarnings } from '../../units/network-warnings.ts';
 import { readUnitFile } from '../../units/read-unit-file.ts';
-import {
-  findUnitSources,
-  ignoredDropInWarnings,
-  sourcesOfDirectory,
-} from '../../units/unit-sources.ts';
+import { findUnitSources, unreadDropIns, sourcesOfDirectory } from '../../units/unit-sources.ts';
 import type { UnitArgumentSource } from '../../units/unit-sources.ts';
 import { errorFinding, verifyUnit, warningFinding } from '../../units/verify-unit.ts';
 import type { LintFinding } from '../../units/verify-unit.ts';
@@ -119,7 +115,7 @@ export function defineVerifyVerb(
 
 function ignoredFileWarnings(found: ReturnType<typeof findUnitSources>): string[] {
   return [
-    ...ignoredDropInWarnings(found.sources),
+    ...unreadDropIns(found.sources).map((text) => `warning: ${text}`),
     ...ignoredSubdirectoryWarnings(found.directories),
     ...staleUnitsWarnings(found.directories, diskFileReader(found.directories)),
   ];
