@@ -87,7 +87,7 @@ function findSharing(members: ReadonlyMap<string, Member>, units: readonly Membe
         .filter((each) => templateOrName(each.name) !== templateOrName(unit.name))
         .slice(0, 20)
         .flatMap((other) => {
-          const kind = problemOf(unit, other, members);
+          const kind = problemOf(unit, other, path, members);
           if (kind === null || sharesOnPurpose(unit, path) || sharesOnPurpose(other, path))
             return [];
           return { unit: unit.name, path, kind, other };
@@ -100,11 +100,16 @@ function findSharing(members: ReadonlyMap<string, Member>, units: readonly Membe
 function problemOf(
   unit: Member,
   other: Member,
+  path: string,
   members: ReadonlyMap<string, Member>,
 ): Sharing['kind'] | null {
+  const follows = (a: Member, b: Member): boolean => a.facts.machineOf.includes(b.name);
+  const isForeign =
+    other.project !== unit.project && !follows(unit, other) && !follows(other, unit);
+  // `containerCheck` refuses the named volumes of other projects.
+  if (isForeign) return path.startsWith('/') ? 'project' : null;
   // With Sticky=no, the data are a cache or on shared storage.
   const mayBeApart = unit.facts.mayLoseData && other.facts.mayLoseData;
-  if (other.project !== unit.project) return 'project';
   const isTied = [unit, other].some(({ facts }) => facts.isGlobal) || areTied(unit, other, members);
   if (!isTied && !mayBeApart) return 'machine';
   const [own, theirs] = [userOf(unit), userOf(other)];

@@ -70,14 +70,16 @@ describe("another project's name", () => {
 
   test('blocks no later change of two projects that share it already', async () => {
     await cluster.apply({ units: [unit('a', data)], force: true }, 'two');
-    expect(await refusals('two', unit('a', `${data}\nUser=1`), unit('b', data))).toEqual([]);
+    expect(
+      await refusals('two', unit('a', `${data}\nUser=1`), unit('b', data, 'MachineOf=a.service')),
+    ).toEqual([]);
     expect(await refusals('one', unit('db', `${data}\nUser=1`))).toEqual([]);
   });
 
   test('may be read, or used by a unit that follows its owner or adopts it', async () => {
     const follower = unit('b', data, 'MachineOf=db.service');
     expect(await refusals('two', unit('a', `${data}:ro`), follower)).toEqual([]);
-    const units = [unit('db', data), unit('a', data)];
+    const units = [unit('db', data), unit('a', data, 'MachineOf=db.service')];
     expect((await cluster.plan({ units, adopt: true }, 'two')).refusals).toEqual([]);
   });
 
@@ -97,7 +99,9 @@ describe("another project's name", () => {
     const refused = [has('volume old, like the destroyed old.service of project three')];
     expect(await refusals('two', old)).toEqual(refused);
     expect(await refusals('two', unit('a', 'Volume=old:/x'))).toEqual(refused);
-    expect(await refusals('three', old, unit('a', 'Volume=old:/x'))).toEqual([]);
+    expect(
+      await refusals('three', old, unit('a', 'Volume=old:/x', 'MachineOf=old.service')),
+    ).toEqual([]);
   });
 
   test('for a unit brings the advice to rename it', async () => {

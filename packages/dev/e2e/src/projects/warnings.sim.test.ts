@@ -65,8 +65,8 @@ describe('a data directory', () => {
     const message = has('web.service of project shop uses /var/lib/blog too');
     const units = [withData('stage')];
     expect(await refusals({ units }, 'staging')).toEqual([message]);
-    const accepted = [withData('stage', 'ShareData=/var/lib/blog')];
-    expect(await refusals({ units: accepted }, 'staging')).toEqual([]);
+    for (const line of ['ShareData=/var/lib/blog', 'MachineOf=web.service'])
+      expect(await refusals({ units: [withData('stage', line)] }, 'staging')).toEqual([]);
 
     await cluster.apply({ units, force: true }, 'staging');
     const changed = { units: [withData('web', '', 'Nice=1')] };
