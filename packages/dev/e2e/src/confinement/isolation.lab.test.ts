@@ -37,7 +37,7 @@ function machineSetup(machine: number, etcd: string): string {
 
 function projectFiles(): string {
   const inState = 'StateDirectory=my-shop-state';
-  const check = `[X-Fleet]\nCheck=exec ${probe} check tcp/::1/${foreign}\nCheckIntervalSec=1s\nCheckTimeoutSec=20s\nMinReadySec=0`;
+  const check = `[X-Fleet]\nShareData=/var/lib/my-shop-state\nCheck=exec ${probe} check tcp/::1/${foreign}\nCheckIntervalSec=1s\nCheckTimeoutSec=20s\nMinReadySec=0`;
   const watch = `${probe} watch tcp/${second}/${foreign} tcp/${second}/${own}`;
   const files = {
     'my-shop/my-shop-web.service': service(watch, `${inState}\n${check}`),
