@@ -109,7 +109,7 @@ export function lostDirectiveHarms(snapshot: ClusterSnapshot, change: RouteCheck
 
   return change.units.flatMap((unit) => {
     const own = storedRoutes(unit.name);
-    // A new unit may be the renamed owner of any lost route. One with an open route hid nothing else.
+    // A new unit may be the renamed owner of any lost route. A unit that is open already may add hosts.
     const earlier =
       own.length === 0 || !own.every(isGuarded)
         ? lost.find((route) => own.length === 0 || hostsOf(own).includes(route.host))
