@@ -9,6 +9,7 @@
 # The output of the build's command goes to standard error.
 #
 #   prepare               replies `done`, or `no-memory AVAILABLE` if the limit is more than that
+#   values NAME...        sends the values of these variables, each with a NUL, and without gzip
 #   build COMMAND ARG...  replies `done`, or why not
 #   list OUTPUT           sends the entries of an output, an empty word, and its files' checksums
 #   disk-size             replies `done BYTES`
@@ -154,6 +155,12 @@ reply_with() {
   cat "$top/reply"
 }
 
+# Unlike `reply_with`, this writes nothing to the disk.
+send_values() {
+  echo "data $(printenv --null -- "$@" | wc --bytes)"
+  printenv --null -- "$@" || true
+}
+
 # Prints the entries of a file or folder. Links are listed, and not followed.
 print_listing() {
   local start=.
@@ -197,6 +204,7 @@ while read -r step bytes; do
   rm "/dev/shm/request-$$"
   case $step in
     prepare) prepare ;;
+    values) send_values "${words[@]}" ;;
     build) build "${words[@]}" ;;
     list) list "${words[0]}" ;;
     disk-size) echo "done $(($(stat --file-system --format='%b * %S' "$top")))" ;;

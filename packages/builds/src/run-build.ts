@@ -3,7 +3,6 @@ import { bundleLimits } from '@muster/core/files/manifest';
 import type { FileEntry, Manifest } from '@muster/core/files/manifest';
 import type { Digest } from '@muster/core/model/bundle';
 import { reserveOfDisk } from '@muster/core/options/capacity';
-import { buildCacheDirectoryOf } from '@muster/core/projects/builder-unit';
 import { CommandFailedError } from '@muster/core/runtime/command-errors';
 import { succeeds } from '@muster/core/runtime/errors';
 import { escapeControls } from '@muster/core/text/printable';
@@ -24,7 +23,7 @@ import { buildElsewhereAdvice, chooseBuildMachine, usableMemory } from './choose
 import { imageCommand, usesVariable } from './image-command.ts';
 import { keyAndMarks } from './output-marks.ts';
 import { readOutputManifest } from './read-output.ts';
-import { UnfitMachineError, withBuilder } from './run-builder.ts';
+import { cacheDirectoryOf, UnfitMachineError, withBuilder } from './run-builder.ts';
 import type { BuilderContext, BuilderHost, BuilderSpec } from './run-builder.ts';
 
 /** A bundle whose files have yet to be read. */
@@ -168,6 +167,7 @@ function buildOn(
     if (note !== null) reporter.print(escapeControls(note));
     reporter.print(escapeControls(headingOf(job, spec)));
     const command = image ? imageCommand(image, variables.passed) : [job.command];
+    await channel.maskVariables(variables.passed);
     const reply = await channel.request('build', command);
     const outputs = reply[0] === 'done' ? await storeOutputs(context, job, spec, channel) : null;
 
@@ -199,12 +199,13 @@ function headingOf(job: BuildJob, spec: BuilderSpec): string {
 async function storeOutputs(
   { host, project, signal }: BuildContext,
   { outputs, image }: BuildJob,
-  { machine }: BuilderSpec,
+  spec: BuilderSpec,
   channel: BuilderChannel,
 ): Promise<BuiltOutput[]> {
+  const { machine } = spec;
   // All outputs are checked first, so that a refused build stores none of them.
   const listed = [];
-  const directory = buildCacheDirectoryOf(project, image !== undefined);
+  const directory = cacheDirectoryOf(spec);
   let manifestsBytes = 0;
   for (const output of outputs) {
     const manifest = await readOutputManifest(channel, output, directory);

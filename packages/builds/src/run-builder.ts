@@ -4,7 +4,7 @@ import { ApiError } from '@muster/client/api-error';
 import type { RemoteExecResult, RemoteRun } from '@muster/client/remote-run';
 import { xFilesSectionName } from '@muster/core/files/bundle-section';
 import type { ExecRequest } from '@muster/core/interfaces/exec';
-import type { ProjectLimits } from '@muster/core/model/limits';
+import type { StoredLimits } from '@muster/core/model/limits';
 import {
   buildCacheDirectoryOf,
   builderName,
@@ -80,8 +80,12 @@ export const sourcesMountPoint = '/srv/muster-sources';
 
 /** A builder's rights follow from the caller's role. No request can choose them. */
 export interface BuilderRights {
-  readonly limits?: ProjectLimits;
+  readonly limits?: StoredLimits;
   readonly image?: ImageBuilder | undefined;
+}
+
+export function cacheDirectoryOf({ project, limits, image }: BuilderSpec): string {
+  return buildCacheDirectoryOf(limits?.cache ?? project, image !== undefined);
 }
 
 /** Returns the unit file of a builder. The caller has to check a deployer's request first. */
@@ -143,7 +147,7 @@ export async function startBuilder(context: BuilderContext, spec: BuilderSpec): 
   const id = randomBytes(4).toString('hex');
   const unit = builderName(project, id);
   const request = { id, machine: machine.id, memoryBytes, files };
-  const cache = buildCacheDirectoryOf(project, spec.image !== undefined);
+  const cache = cacheDirectoryOf(spec);
   const operands = [cache, sourcesMountPoint, String(memoryBytes)];
   const words = ['bash', '-c', builderScript, 'builder', ...operands];
   try {

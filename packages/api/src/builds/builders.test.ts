@@ -44,7 +44,11 @@ beforeEach(async () => {
 afterEach(() => cluster.close());
 
 test("a deployer's builder gets the limits and the variables of its project", async () => {
-  expect(await ci.buildLimits('shop')).toEqual({ machines: [otherId], memoryBytes: 1024 ** 3 });
+  expect(await ci.buildLimits('shop')).toEqual({
+    machines: [otherId],
+    memoryBytes: 1024 ** 3,
+    cache: expect.stringMatching(/^shop_\d+$/),
+  });
   await load({ hiddenVariables: ['PASSWORD'] });
   expect((await ci.unit(name))?.file?.split('\n')).toEqual(
     expect.arrayContaining([
@@ -59,6 +63,32 @@ test("a deployer's builder gets the limits and the variables of its project", as
     forbidden,
   );
   expect((await ci.destroyUnits([name])).units).toMatchObject([{ result: 'destroyed' }]);
+});
+
+test("a deployer's builder shares its cache and user with neither admins nor earlier owners", () => {
+  const settings = {
+    ...request,
+    project: 'shop',
+    machine: { id: firstId },
+    files: [],
+    hiddenVariables: null,
+  };
+  const limits = {
+    project: 'shop',
+    memoryBytes: 1,
+    milliCpus: 1,
+    units: 1,
+    ports: [],
+    hosts: [],
+    machines: [],
+    denyAddresses: [],
+    origin: { by: 'kim', at: 0 },
+    modRevision: 1,
+  };
+  const lines = [undefined, { ...limits, createdAt: 1 }, { ...limits, createdAt: 2 }].flatMap(
+    (each) => builderUnitText(settings, each).match(/^(?:User|CacheDirectory)=.*/gm),
+  );
+  expect(new Set(lines).size).toBe(6);
 });
 
 test('a preview builds before its first apply, and its deployer cannot build for production', async () => {
@@ -76,7 +106,7 @@ test('a preview builds before its first apply, and its deployer cannot build for
   await previews.loadBuilder('pr7-shop', request);
   await load();
   const own = await previews.unit('build_pr7-shop_00000001.service');
-  expect(own?.file).toContain('\nCacheDirectory=muster-build/pr7-shop\n');
+  expect(own?.file).toContain('\nCacheDirectory=muster-build/pr7-shop_0\n');
   await expect(previews.loadBuilder('shop', request)).rejects.toMatchObject(forbidden);
   await expect(previews.runPlace(name)).rejects.toMatchObject(forbidden);
 });

@@ -1,5 +1,5 @@
 import { defaultDenyAddresses, projectSliceName, sandboxOptions } from '../confinement/sandbox.ts';
-import type { ProjectLimits } from '../model/limits.ts';
+import type { StoredLimits } from '../model/limits.ts';
 import { parseUnitFile, serializeUnitFile } from '../unit-file/parser.ts';
 import type { UnitOption } from '../unit-file/parser.ts';
 import { podmanFlagsVariable, variablesSecretOf } from './project-variables.ts';
@@ -48,11 +48,19 @@ export function confinedBuilderProjectOf(unit: string, text: string): string | n
 }
 
 /**
+ * Names the cache of a project's deployers, while that of admins has the project's name. New limits
+ * get a new cache, because they may be another team's. A preview's cache is removed with it.
+ */
+export function deployerCacheName({ project, pool, createdAt = 0 }: StoredLimits): string {
+  return `${project}_${pool === undefined ? createdAt : 0}`;
+}
+
+/**
  * Root builds images, so it does that where no other build can write. Nor can a unit of a project
  * with limits, because no project's name has a `_`.
  */
-export function buildCacheDirectoryOf(project: string, isOfImages = false): string {
-  return `/var/cache/${isOfImages ? 'muster_images' : 'private/muster-build'}/${project}`;
+export function buildCacheDirectoryOf(cache: string, isOfImages = false): string {
+  return `/var/cache/${isOfImages ? 'muster_images' : 'private/muster-build'}/${cache}`;
 }
 
 /**
@@ -61,11 +69,13 @@ export function buildCacheDirectoryOf(project: string, isOfImages = false): stri
  * there. With them it is in the project's slice, to which the rules of `--connect` apply.
  * The builder of an image has the same weights and memory limit, but runs as root.
  */
-export function builderUnitText(settings: BuilderSettings, limits?: ProjectLimits): string {
+export function builderUnitText(settings: BuilderSettings, limits?: StoredLimits): string {
   const { project, machine, memoryBytes, files, hiddenVariables, image } = settings;
   if (image && limits) throw new Error('the builder of an image cannot keep to limits');
   const denyAddresses = limits?.denyAddresses ?? defaultDenyAddresses;
-  const ownLimits = { project: `build_${project}`, ports: [], denyAddresses };
+  const cache = limits ? deployerCacheName(limits) : project;
+  // Each cache has its own user, because a process can enter the sandboxes of its user through /proc.
+  const ownLimits = { project: `build_${cache}`, ports: [], denyAddresses };
   const sandbox = sandboxOptions('service', { options: [] }, ownLimits).filter(({ name }) =>
     image ? keptForImages.has(name) : name !== 'Slice',
   );
@@ -85,7 +95,7 @@ export function builderUnitText(settings: BuilderSettings, limits?: ProjectLimit
     'ExecStart=/bin/true',
     'Environment=CI=true LANG=C.UTF-8',
     ...(variables ?? []),
-    ...(image ? imageLines(project, image) : sandboxCacheLines(project)),
+    ...(image ? imageLines(project, image) : sandboxCacheLines(cache)),
     'CacheDirectoryMode=0700',
     `MemoryMax=${memoryBytes}`,
     'OOMScoreAdjust=1000',
@@ -105,11 +115,11 @@ export function builderUnitText(settings: BuilderSettings, limits?: ProjectLimit
   return serializeUnitFile({ options });
 }
 
-function sandboxCacheLines(project: string): string[] {
+function sandboxCacheLines(cache: string): string[] {
   return [
-    `CacheDirectory=muster-build/${project}`,
+    `CacheDirectory=muster-build/${cache}`,
     // systemd 257 mounts the directories of a dynamic user `noexec`.
-    `ExecPaths=${buildCacheDirectoryOf(project)}`,
+    `ExecPaths=${buildCacheDirectoryOf(cache)}`,
   ];
 }
 

@@ -26,7 +26,7 @@ for parent in /var/{lib,cache,log}{/private,}; do
     remove_path "$path"
   done
 done
-for path in /var/cache{/private,}/muster-build/"$PROJECT"; do
+for path in /var/cache{/private,}/muster-build/"$PROJECT"{,_*}; do
   remove_path "$path"
 done
 rm -f /var/lib/systemd/timers/stamp-"$PROJECT"{.timer,-*.timer}

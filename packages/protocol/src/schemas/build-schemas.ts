@@ -18,6 +18,9 @@ import {
 export const buildLimitsResponse = namedObject('BuildLimits', {
   machines: stringList('The ids of the present machines on which the project may build.'),
   memoryBytes: uint({ description: 'The greatest memory limit of a build.' }),
+  cache: Type.Optional(
+    Type.String({ description: "The name of the cache's folder, if it is not the project's." }),
+  ),
 });
 
 export const builderRequest = namedRequest('BuilderRequest', {

@@ -49,7 +49,8 @@ async function foldersIn(
   for (const name of (await namesIn(parent)).filter((each) => pattern.test(each))) {
     const path = join(parent, name);
     const stats = await lstat(path).catch(nullIfMissing);
-    const project = kind === 'build' || kind === 'image-build' ? name : null;
+    // The cache of a project's deployers has a suffix.
+    const project = kind === 'build' || kind === 'image-build' ? name.replace(/_\d+$/, '') : null;
     if (stats?.isDirectory()) folders.push({ kind, project, path, usedAt: stats.ctimeMs });
   }
   return folders;

@@ -157,6 +157,11 @@ test("a destroyed project's cache goes with its folder and link, but not on a fa
   expect(fs.readdirSync(`${top}/muster-build`)).toEqual([]);
 });
 
+test("the cache of deployers counts as their project's", async () => {
+  built('shop_17');
+  expect(await open().list()).toMatchObject([{ kind: 'build', project: 'shop' }]);
+});
+
 test('the cache of a failed first build stays for an hour', async () => {
   put(`${build('draft')}/home/package`);
   await run(2, 55);

@@ -118,7 +118,7 @@ describe.each(labSystems)('network isolation on %s', (system) => {
   });
 
   test("a deployer's build is isolated too, and its links lead nowhere", async () => {
-    const cache = '/var/cache/private/muster-build/my-site';
+    const cache = '/var/cache/private/muster-build/my-site_*';
     const deployer = (command: string) =>
       admin(`--as-deployer my-site ${command} 2>&1; echo status $?`);
     const build = async (script: string): Promise<string> => {
@@ -159,7 +159,7 @@ describe.each(labSystems)('network isolation on %s', (system) => {
       put('/root/site/build.sh', 'echo sees $(ls $BUILD_CACHE/../..) $PUBLIC | tee dist'),
     );
     const preview = '--as-deployer previews-my-site apply --yes --env pr7 /root/site/units 2>&1';
-    expect(await admin(preview)).toContain('sees pr7-my-site\n');
+    expect(await admin(preview)).toContain('sees pr7-my-site_0\n');
     expect(await deployer('plan /root/site/units')).toContain('will be built');
     await admin('preview remove --yes pr7-my-site');
     const token = await admin("token list | awk '/previews-my-site/ { print $1 }'");

@@ -101,6 +101,7 @@ test("the build sees neither muster's socket and keys, nor other files and varia
     await sh(`echo ${shipped}`),
   ].join(' ');
   await sh(`ls -d ${paths}`);
+  await ctl('env set shop PUBLIC_TOKEN="hidden-value of the build"');
   await put({
     'units/muster.yaml': settings('sh look.sh'),
     'look.sh': `echo "user $(id -u)"; for path in ${paths}; do test -e $path && echo "sees $path"; done
@@ -110,6 +111,7 @@ test("the build sees neither muster's socket and keys, nor other files and varia
 
   const output = await apply();
   expect(output).toMatch(/user [1-9]\d*\n[^]*PUBLIC_NAME=Store[^]*failed with status 3\nstatus 1$/);
+  expect(output).toContain('PUBLIC_TOKEN=***\n');
   expect(output).not.toMatch(/sees |hidden-value/);
   expect((await ctl('rollout history shop -o json')).match(/"number": \d+/g)).toEqual(
     revision.match(/"number": \d+/g),
