@@ -244,9 +244,9 @@ export const readOnlyVerbsHelp = {
     details:
       'It needs no ssh. With -f, it follows the unit when it moves, and continues when musterd or the machine comes back. A project, a template, several units, a pattern, --priority or --merge give one merged journal. "logs" is another name for this verb.',
     examples: [
-      ['journal --since 5m shop', 'shows the last lines of all units of a project'],
+      ['journal --since 5m shop', 'shows five minutes of all units of a project'],
       ['journal -n 50 web@1', 'shows the last 50 lines'],
-      ['journal -f -n all --since today web@1', "shows today's lines and new ones, until Ctrl-C"],
+      ['journal -f --since today web@1', "shows today's lines and new ones, until Ctrl-C"],
       ["journal -f 'web@*'", 'merges the lines of all instances; only musterctl does that'],
     ],
   },

@@ -138,7 +138,7 @@ test('-p filters on each machine', async () => {
   expect(await journal('-p', 'error', 'web')).toMatchObject({ status: 2 });
 });
 
-test('mentions --merge if older lines are asked for, and the unit has moved', async () => {
+test('adds the earlier machines if older lines are asked for, and the unit has moved', async () => {
   await cli().musterctl('start', cli().unitFile('db.service', simple));
   expect((await journal('-nall', 'db')).err).toBe('');
   await cli().cluster.withdraw('db.service', m1);
@@ -147,8 +147,10 @@ test('mentions --merge if older lines are asked for, and the unit has moved', as
   const key = createKeyBuilder('/muster').placement('db.service');
   const left = [{ machine: m1, at: Date.now() }];
   store.put(key, JSON.stringify({ ...JSON.parse(store.value(key) ?? ''), left }));
-  expect((await journal('-nall', 'db')).err).toContain('--merge adds its lines');
-  expect((await journal('db')).err).toBe('');
+  log(m1, 'db', 'before', 1000);
+  log(m2, 'db', 'after', 2000);
+  expect(await journal('--since=@0', '-ocat', 'db')).toMatchObject({ out: 'before\nafter\n' });
+  expect((await journal('db')).out).not.toContain('before');
 });
 
 test('follows a unit that has logged before it was known, and through a restart', async () => {
