@@ -102,7 +102,7 @@ describe('the syntax', () => {
     [
       'text before the first section: fleet ignored it',
       'a=1\n[A]\nb=1\n',
-      'line 1: "a=1" stands before the first section',
+      'line 1: "a=..." stands before the first section',
       'text without effect is probably a mistake',
     ],
     [

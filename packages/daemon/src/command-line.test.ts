@@ -23,7 +23,7 @@ test.each([
 test.each([
   [['--confg', 'x'], 'musterd: unknown option --confg; the nearest is --config'],
   [['-v'], 'musterd: unknown option -v; the nearest is --dev'],
-  [['start'], 'musterd: it takes no arguments, but was given "start"; see musterd --help'],
+  [['start'], 'musterd: it takes only options; see musterd --help'],
   [['--config'], 'musterd: option --config needs a file'],
   [['--config', '--dev'], 'musterd: option --config needs a file'],
   [['--state='], 'musterd: option --state needs a directory'],

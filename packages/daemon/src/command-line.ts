@@ -82,9 +82,7 @@ function tokenize(args: readonly string[]) {
 
 /** Returns what is wrong with one argument, or null if it is valid. */
 function misuse(token: Token): string | null {
-  if (token.kind === 'positional') {
-    return `it takes no arguments, but was given "${token.value}"; see musterd --help`;
-  }
+  if (token.kind === 'positional') return 'it takes only options; see musterd --help';
   if (token.kind === 'option-terminator') return null;
   if (!Object.hasOwn(options, token.name)) {
     const known = closestWord(token.name, ['config', ...Object.keys(options)]);

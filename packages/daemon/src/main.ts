@@ -17,6 +17,7 @@ import { removeNamesFromHostsFiles } from '@muster/provision/names/write-names';
 import { runSetupProcess } from '@muster/membership/run-setup';
 import { defaultUnitDirectory } from '@muster/systemd/files/locations';
 import { createLog } from '@muster/telemetry/log';
+import { hideCredentials } from '@muster/core/text/hide-credentials';
 import type { RootLog } from '@muster/telemetry/log';
 import { checkConfiguredCertificates } from './certificate-warnings.ts';
 import { parseCommandLine, usageText } from './command-line.ts';
@@ -183,13 +184,14 @@ main().then(
   },
   (error: unknown) => {
     if (error instanceof ConfigError) {
-      for (const problem of error.problems) process.stderr.write(`musterd: ${problem}\n`);
+      for (const problem of error.problems)
+        process.stderr.write(`musterd: ${hideCredentials(problem)}\n`);
       process.exitCode = exitMisuse;
       return;
     }
     const isUnexpected = error instanceof Error && !(error instanceof MusterError);
     const text = isUnexpected ? (error.stack ?? error.message) : messageOf(error);
-    process.stderr.write(`musterd: ${text}\n`);
+    process.stderr.write(`musterd: ${hideCredentials(text)}\n`);
     process.exitCode = exitFailure;
   },
 );

@@ -24,6 +24,12 @@ test.each([
   expect(warningsOf(lines)).toEqual([expect.stringContaining(text)]);
 });
 
+test('a warning names the variable, but not its value', () => {
+  expect(warningsOf('Environment=PASSWORD=open sesame')).toEqual([
+    expect.stringMatching(/^Environment=PASSWORD=\.\.\. is split/),
+  ]);
+});
+
 test.each([
   'Environment="JAVA_OPTS=-Xms256m -Xmx512m" A=1 B= a.b-c=2',
   `Environment=TITLE="It's mine" 'JSON={"a": 1}'`,

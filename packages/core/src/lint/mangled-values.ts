@@ -1,5 +1,6 @@
 import { splitArguments } from '../quadlet/images.ts';
 import { firstFewSentences } from '../text/first-few.ts';
+import { firstWordOnly } from '../text/hide-credentials.ts';
 import { optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 
@@ -24,7 +25,9 @@ export function mangledValueWarnings(file: UnitFile): string[] {
         option === 'Environment' ? quotingMistake(value) : null,
         specifierMistake(value),
         variableMistake(file, value),
-      ].flatMap((mistake) => (mistake === null ? [] : `${option}=${value} ${mistake}`)),
+      ].flatMap((mistake) =>
+        mistake === null ? [] : `${option}=${firstWordOnly(value)} ${mistake}`,
+      ),
     ),
   );
   return firstFewSentences(warnings, (warning) => warning);

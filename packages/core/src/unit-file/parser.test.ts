@@ -68,14 +68,14 @@ test('lines may be of any length', () => {
 });
 
 test.each([
-  ['text before the first section', '\nB=c\n[A]\n', 2, '"B=c" stands before the first section'],
-  ['a line without =', '[A]\nB=c\nfoo bar\n', 3, '"foo bar" is not an option: it has no "="'],
+  ['text before the first section', '\nB=c\n[A]\n', 2, '"B=..." stands before the first section'],
+  ['a line without =', '[A]\nB=c\nfoo bar\n', 3, '"foo ..." is not an option: it has no "="'],
   ['no name', '[A]\n =c\n', 2, '"=c" has no name before "="'],
   [
     'white space in a name',
     '[A]\nB=c\n  -e D=e\n',
     3,
-    '"-e D" is not an option name: it contains white space (is a backslash missing at the end of the line above?)',
+    '"-e ..." is not an option name: it contains white space (is a backslash missing at the end of the line above?)',
   ],
   ['no ]', '[A]\nB=c\n[Serv\n', 3, '"[Serv" has no closing "]"'],
   ['text after ]', '[A] foo\n', 1, 'garbage after section [A]: " foo"'],

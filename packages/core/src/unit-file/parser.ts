@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { UnitFileSyntaxError } from '../runtime/errors.ts';
+import { firstWordOnly } from '../text/hide-credentials.ts';
 import { maxUnitFileBytes, optionSize } from './size-limits.ts';
 
 /**
@@ -50,7 +51,7 @@ export function* optionsWithLineNumbers(
     if (logical.text.startsWith('[')) {
       section = parseSectionHeader(logical);
     } else if (section === null) {
-      const reason = `${excerpt(logical.text)} stands before the first section`;
+      const reason = `${excerpt(firstWordOnly(logical.text))} stands before the first section`;
       throw new UnitFileSyntaxError(logical.line, reason);
     } else {
       const { name, value } = parseAssignment(logical);
@@ -203,12 +204,15 @@ function parseSectionHeader({ line, text }: LogicalLine): string {
 function parseAssignment({ line, text }: LogicalLine): { name: string; value: string } {
   const equals = text.indexOf('=');
   if (equals === -1) {
-    throw new UnitFileSyntaxError(line, `${excerpt(text)} is not an option: it has no "="`);
+    throw new UnitFileSyntaxError(
+      line,
+      `${excerpt(firstWordOnly(text))} is not an option: it has no "="`,
+    );
   }
   const name = trimBlanks(text.slice(0, equals));
   if (name === '') throw new UnitFileSyntaxError(line, `${excerpt(text)} has no name before "="`);
   if (/\s/.test(name)) {
-    const reason = `${excerpt(name)} is not an option name: it contains white space (is a backslash missing at the end of the line above?)`;
+    const reason = `${excerpt(firstWordOnly(name))} is not an option name: it contains white space (is a backslash missing at the end of the line above?)`;
     throw new UnitFileSyntaxError(line, reason);
   }
   return { name, value: trimBlanks(text.slice(equals + 1)) };

@@ -91,3 +91,15 @@ test('problems of the files are found, and units missing on this machine are lef
 test('other lines are ignored', () => {
   expect(readSystemdFindings('Failed to initialize manager: x\n\n', ['x'])).toEqual(new Map());
 });
+
+test.each([
+  ['Invalid environment assignment, ignoring: sesame', 'Invalid environment assignment, ignoring'],
+  ['Invalid syntax, ignoring: "A=sesame', 'Invalid syntax, ignoring'],
+  [
+    'Failed to resolve specifiers in A=sesame%z, ignoring: Invalid slot',
+    'Failed to resolve specifiers, ignoring: Invalid slot',
+  ],
+])('"%s" loses the value', (text, message) => {
+  const found = readSystemdFindings(`/tmp/a.service:3: ${text}`, ['a.service']);
+  expect(found.get('a.service')).toEqual([{ line: 3, message: `systemd: ${message}` }]);
+});

@@ -46,7 +46,11 @@ function readLine(text: string): (SystemdFinding & { readonly unit: string }) | 
     const [, unit = '', line, message = ''] = located;
     return isKnownOtherwise.test(message)
       ? null
-      : { unit, line: Number(line), message: message.replace(/\.$/, '') };
+      : {
+          unit,
+          line: Number(line),
+          message: message.replace(quotedVariable, '').replace(/\.$/, ''),
+        };
   }
   const [, refused] = /^Unit (\S+) has a bad unit file setting/.exec(text) ?? [];
   if (refused !== undefined)
@@ -56,6 +60,10 @@ function readLine(text: string): (SystemdFinding & { readonly unit: string }) | 
   if (message === '') return null;
   return { unit, line: null, message: `${message}, refusing` };
 }
+
+/** systemd repeats an `Environment=` that it cannot read, whose value may be a secret. */
+const quotedVariable =
+  /(?<=^Invalid (?:syntax|environment assignment), ignoring): .*|(?<=^Failed to resolve specifiers) in \w+=.*(?=, ignoring)/;
 
 /** Ignored findings: `checkUnitFile` reports unknown sections, and builds of systemd differ. */
 const isKnownOtherwise = /^Unknown section|compile|compiled/i;

@@ -2,6 +2,7 @@ import { describeFsError } from '@muster/project-files/disk/file-problem';
 import { Command, CommanderError } from 'commander';
 import { ApiError } from '@muster/client/api-error';
 import { BadEndpointError, UnreachableError } from '@muster/client/endpoint';
+import { hideCredentials } from '@muster/core/text/hide-credentials';
 import {
   exitStatus,
   ExitStatusError,
@@ -58,7 +59,7 @@ async function main(): Promise<void> {
 function reportError(error: unknown, terminal: Terminal, programName: ProgramName): number {
   const prefix = programName === 'fleetctl' ? '' : 'error: ';
   const report = (line: string, status: number): number => {
-    terminal.printError(line);
+    terminal.printError(hideCredentials(line));
     return status;
   };
   if (error instanceof CommanderError) {

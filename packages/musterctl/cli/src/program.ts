@@ -108,9 +108,13 @@ function afterGlobalOptions({ options }: Command, argv: readonly string[]): read
   return argv.slice(at);
 }
 
-/** commander repeats surplus arguments and the value of an unknown option, which can be secrets. */
+/** commander repeats surplus arguments and the values of options, which can be secrets. */
 function withoutValues(message: string): string {
   return message
     .replace(/^(error: too many arguments.*? but got \d+): [^]*/, '$1.\n')
-    .replace(/^(error: unknown option '-[^=]*)=[^]*'/, "$1'");
+    .replace(/^(error: unknown option '(?:--[\w-]*|-.))[^]*'/, "$1'")
+    .replace(
+      /^(error: (?:option '.*?' )?(?:argument|value|command-argument value)) '[^]*'(?= (?:from env '\w+' )?is invalid)/,
+      '$1',
+    );
 }

@@ -20,6 +20,9 @@ const resetFailedHint =
 export function unknownVerbError(command: Command, word: string): UsageError {
   if (word === 'reset-failed' && command.parent === null)
     return new UsageError(`unknown command '${word}'\n(${resetFailedHint})`);
+  // A word such as PASSWORD=x is no mistyped verb, and may be a secret.
+  if (!/^[a-z-]{0,24}$/i.test(word))
+    return new UsageError(`unknown command: "${command.name()} --help" lists the commands`);
   const verbs = command.commands.filter((verb) => !verb.name().startsWith('_'));
   const names = verbs.map((verb) => verb.name());
   const harmless = verbs.filter(isHarmless).map((verb) => verb.name());

@@ -1,3 +1,4 @@
+import { firstWordOnly } from '@muster/core/text/hide-credentials';
 import type { UnitOption } from '@muster/core/unit-file/parser';
 
 type Located = UnitOption & { readonly line: number };
@@ -10,7 +11,9 @@ type Located = UnitOption & { readonly line: number };
 export function findLineOfMessage(message: string, options: readonly Located[]): number | null {
   // Prefer the longest quoted value, because a drop-in's value may extend an earlier one.
   const quoted = options
-    .filter(({ name, value }) => message.startsWith(`${name}=${value} `))
+    .filter(({ name, value }) =>
+      [value, firstWordOnly(value)].some((each) => message.startsWith(`${name}=${each} `)),
+    )
     .sort((a, b) => a.value.length - b.value.length)
     .at(-1);
   if (quoted !== undefined) return quoted.line;

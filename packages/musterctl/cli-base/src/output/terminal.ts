@@ -1,4 +1,5 @@
 import { isatty } from 'node:tty';
+import { hideUrlLogins } from '@muster/core/text/hide-credentials';
 import { openLiveScreen } from './live-screen.ts';
 import type { LiveScreen } from './live-screen.ts';
 
@@ -6,7 +7,7 @@ import type { LiveScreen } from './live-screen.ts';
 export interface Terminal {
   /** Prints a line on standard output. */
   print(line: string): void;
-  /** Prints a line on standard error. */
+  /** Prints a line on standard error, without the logins of URLs. */
   printError(line: string): void;
   /** Writes bytes to standard output. Resolves when the stream accepts more, or has failed. */
   write(piece: Uint8Array): Promise<void>;
@@ -22,6 +23,8 @@ export interface Terminal {
   readonly hasColour: boolean;
   /** Whether standard output is a terminal. */
   readonly isForPeople?: boolean;
+  /** Whether the output is likely to be kept. Some CI systems give their jobs a terminal. */
+  readonly isLogged?: boolean;
   /** Opens an area of standard output that is updated in place; null if this is not a terminal. */
   openScreen(): LiveScreen | null;
 }
@@ -44,6 +47,7 @@ export function openTerminal(
   return {
     isLive,
     isForPeople: out.isTTY,
+    isLogged: !out.isTTY || !['', 'false', '0'].includes(environment['CI'] ?? ''),
     canPrompt: err.isTTY && isatty(0),
     openScreen: () => (out.isTTY && !isDumb ? openLiveScreen(out) : null),
     hasColour: out.isTTY && !isDumb && (environment['NO_COLOR'] ?? '') === '',
@@ -53,7 +57,7 @@ export function openTerminal(
     },
     printError: (line) => {
       clear();
-      err.write(`${line}\n`);
+      err.write(`${hideUrlLogins(line)}\n`);
     },
     write: (piece) =>
       new Promise((resolve) => {

@@ -157,22 +157,22 @@ test.each<[string[], number, string]>([
   [
     ['--after', 'x'],
     2,
-    "error: option '--after <id>' argument 'x' is invalid. It must be a revision or the id of an event.\n",
+    "error: option '--after <id>' argument is invalid. It must be a revision or the id of an event.\n",
   ],
   [
     ['--type', 'unit'],
     2,
-    "error: option '--type <type>' argument 'unit' is invalid. \"unit\" is none of unit-submitted, ",
+    'error: option \'--type <type>\' argument is invalid. "unit" is none of unit-submitted, ',
   ],
   [
     ['-n', 'x'],
     2,
-    "error: option '-n, --lines <n>' argument 'x' is invalid. It must be a whole number, 0 or more.\n",
+    "error: option '-n, --lines <n>' argument is invalid. It must be a whole number, 0 or more.\n",
   ],
   [
     ['-o', 'yaml'],
     2,
-    "error: option '-o, --output <format>' argument 'yaml' is invalid. Allowed choices are text, json.\n",
+    "error: option '-o, --output <format>' argument is invalid. Allowed choices are text, json.\n",
   ],
   [['--machine', 'zzzz'], 1, 'error: no machine is "zzzz"; the machines are: host-12, host-56\n'],
   [['--after', '99999'], 1, 'error: there is no revision 99999, the newest is '],

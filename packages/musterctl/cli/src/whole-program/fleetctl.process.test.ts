@@ -46,7 +46,7 @@ describe('the environment', () => {
       ok(
         ids,
         `warning: FLEETCTL_TIMEOUT is left alone: It must be a time such as 30s or 5m, 11 days at most.
-warning: FLEETCTL_DEBUG is left alone: --debug must be true or false, not "perhaps"
+warning: FLEETCTL_DEBUG is left alone: --debug must be true or false, or have no value
 `,
       ),
     );

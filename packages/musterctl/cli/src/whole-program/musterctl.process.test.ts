@@ -171,7 +171,16 @@ error: nothing was stored
     [['start'], 2, "error: missing required argument 'unit'\n"],
     [['list-units', '--nope'], 2, "error: unknown option '--nope'\n"],
     [['list-units', "--nope=se'cret"], 2, "error: unknown option '--nope'\n"],
-    [['list-units', '-xyz=secret'], 2, "error: unknown option '-xyz'\n"],
+    [['list-units', '-xyz=secret'], 2, "error: unknown option '-x'\n"],
+    [['status', '-psecret'], 2, "error: unknown option '-p'\n"],
+    [['--tokn', 'secret', 'status'], 2, "error: unknown option '--tokn'\n"],
+    [['env', '--tokn', 'secret', 'list'], 2, "error: unknown option '--tokn'\n"],
+    [['env', 'A=secret'], 2, 'error: unknown command: "env --help" lists the commands\n'],
+    [
+      ['--endpoint', 'ftp://kim:secret@127.0.0.1', 'list-units'],
+      2,
+      'error: endpoint "ftp://***@127.0.0.1" must be unix:/path/of/socket, http://host:port or https://host:port\n',
+    ],
     [
       ['list-units', '--fields', 'unit,foo'],
       2,
@@ -180,7 +189,7 @@ error: nothing was stored
     [
       ['list-units', '-o', 'xml'],
       2,
-      "error: option '-o, --output <format>' argument 'xml' is invalid. Allowed choices are table, wide, json, yaml, name.\n",
+      "error: option '-o, --output <format>' argument is invalid. Allowed choices are table, wide, json, yaml, name.\n",
     ],
     [
       ['--endpoint', 'nope', 'list-units'],

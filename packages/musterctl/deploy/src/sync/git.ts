@@ -1,4 +1,5 @@
 import { execFileSync, spawn } from 'node:child_process';
+import { hideCredentials } from '@muster/core/text/hide-credentials';
 import { escapeControls } from '@muster/core/text/printable';
 import { formatBytes } from '@muster/core/text/quantities';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
@@ -75,7 +76,7 @@ export class Git {
     const seconds = this.#timeoutSeconds ?? options.timeoutSeconds ?? defaultTimeoutSeconds;
     const errorOf = (reason: string): Error => {
       const text = reason === '' ? failure : `${failure}: ${reason}`;
-      return new CommandFailedError(escapeControls(redactUrlCredentials(text)));
+      return new CommandFailedError(escapeControls(hideCredentials(text)));
     };
     if (this.#signal.aborted) return Promise.reject(errorOf(tooLate));
     return new Promise((resolve, reject) => {
@@ -189,9 +190,4 @@ function reasonIn(errors: string): string {
 function linesWithWords(text: string): string[] {
   const lines = text.split('\n').map((line) => line.trim());
   return lines.filter((line) => /[\p{L}\p{N}]/u.test(line.replace(/^remote:/, '')));
-}
-
-/** Strips credentials from URLs in a message, because messages end up in the journal. */
-export function redactUrlCredentials(text: string): string {
-  return text.replace(/(https?:\/\/)[^/\s]*@/gi, '$1');
 }

@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { tryOrNull } from '@muster/core/runtime/errors';
+import { hideCredentials } from '@muster/core/text/hide-credentials';
 import { escapeControls } from '@muster/core/text/printable';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { borrowClone, changeClone } from './cached-clone.ts';
 import { GitCommitFiles } from './commit-tree.ts';
-import { redactUrlCredentials } from './git.ts';
 import type { Git } from './git.ts';
 import type { TokenOptions } from './https-token.ts';
 import { highestMatchingTag } from './tag-pattern.ts';
@@ -67,9 +67,7 @@ export async function resolveRemoteHead(git: Git, source: GitSource): Promise<Re
   const isTag =
     branch !== undefined && (await listRefs(git, url, '--tags', [tagPrefix + branch])) !== '';
   const hint = isTag ? ', but such a tag: --tag follows it' : '';
-  throw new CommandFailedError(
-    escapeControls(redactUrlCredentials(`${url} has no ${missing}${hint}`)),
-  );
+  throw new CommandFailedError(escapeControls(hideCredentials(`${url} has no ${missing}${hint}`)));
 }
 
 /**

@@ -167,7 +167,7 @@ test.each<[string, Files[string], string]>([
   ['x.timr', '[Timer]\n', 'x.timr: its name'],
   ['x.service.txt', text(0), 'x.service.txt: its name'],
   ['muster.yml', '', 'muster.yml: it is not read'],
-  ['web.service.d/1.conf', '\nNice=1', 'web.service.d/1.conf:2: "Nice=1" stands before'],
+  ['web.service.d/1.conf', '\nNice=1', 'web.service.d/1.conf:2: "Nice=..." stands before'],
   ['web.service.d/1.cnf', text(1), 'web.service.d/1.cnf: the name of a drop-in'],
   ['service.d/1.conf', text(1), 'service.d: drop-ins for several units'],
   ['web-.service.d/1.conf', text(1), 'web-.service.d: drop-ins for several units'],

@@ -92,15 +92,15 @@ describe('the target machine', () => {
     [['--unit', 'a', '--machine', 'b'], 'error: --machine and --unit exclude each other\n'],
     [
       ['--ssh-port', '70000', 'x'],
-      "error: option '--ssh-port <port>' argument '70000' is invalid. It must be a port, 1 to 65535.\n",
+      "error: option '--ssh-port <port>' argument is invalid. It must be a port, 1 to 65535.\n",
     ],
     [
       ['--tunnel', 'a:b', 'x'],
-      "error: option '--tunnel <host>' argument 'a:b' is invalid. It must be [user@]host[:port].\n",
+      "error: option '--tunnel <host>' argument is invalid. It must be [user@]host[:port].\n",
     ],
     [
       ['--strict-host-key-checking=maybe', 'x'],
-      "error: option '--strict-host-key-checking [value]' argument 'maybe' is invalid. It must be true or false.\n",
+      "error: option '--strict-host-key-checking [value]' argument is invalid. It must be true or false.\n",
     ],
   ])('%j is refused', async (args, err) => {
     expect(await ssh(...args)).toEqual({ status: 2, out: '', err });

@@ -151,10 +151,8 @@ describe('status', () => {
 });
 
 describe('journal', () => {
-  test('says only on a terminal that --since keeps the limit of lines', async () => {
-    const args = ['journal', '--since=1h', 'web'];
-    expect(await cli().onTerminal('musterctl', args, {})).toContain('"-n all" shows');
-    expect(await musterctl(...args)).toMatchObject({ status: 0, err: '' });
+  test('--since shows all lines since then', async () => {
+    expect((await musterctl('journal', '--since=1h', 'web')).out).toContain('"lines":null,');
   });
 
   test('shows the journal from the machine that has the unit', async () => {
@@ -178,7 +176,7 @@ describe('journal', () => {
     [
       ['-n', 'x', 'web'],
       2,
-      "error: option '-n, --lines <n>' argument 'x' is invalid. It must be a whole number, 0 or more.\n",
+      "error: option '-n, --lines <n>' argument is invalid. It must be a whole number, 0 or more.\n",
     ],
     [
       ['--since', '$(x)', 'web'],

@@ -1,0 +1,20 @@
+import { hideCredentials } from './hide-credentials.ts';
+
+test.each([
+  ['cannot reach https://token@a.test/x', 'cannot reach https://***@a.test/x'],
+  ['"postgres://kim:p@s/s@db/x" is wrong', '"postgres://***@db/x" is wrong'],
+  ['https://kim:a/b@a.test', 'https://***@a.test'],
+  ['redis://:password@cache', 'redis://***@cache'],
+  [`no machine is "muster1_${'a'.repeat(64)}_b"`, 'no machine is "muster1_***"'],
+])('%s becomes %s', (text, hidden) => {
+  expect(hideCredentials(text)).toBe(hidden);
+});
+
+test.each([
+  'ssh://git@a.test:22/x',
+  'https://a.test:8443/@scope/x',
+  'https://a.test/web@1',
+  'it begins with muster1_ and has 105 characters',
+])('%s stays', (text) => {
+  expect(hideCredentials(text)).toBe(text);
+});
