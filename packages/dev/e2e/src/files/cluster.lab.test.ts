@@ -153,7 +153,7 @@ test('a bad program stops at the first instance, and the undo needs neither sour
     '/srv/shop/data/value': 'local',
     '/srv/shop/dist/run': '#!/bin/sh\nexit 1\n',
   });
-  const bad = await lab.try(1, `${apply} --no-atomic`);
+  const bad = await lab.try(1, `${apply} --no-atomic --diff`);
   expect(bad).toMatchObject({ status: 1, stdout: expect.stringContaining('+ exit 1') });
   expect(bad.stdout).not.toContain('Tree=');
   const untouched = (await cluster.running(apps)).filter(({ unit, mainPid }) =>

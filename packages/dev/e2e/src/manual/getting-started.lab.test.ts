@@ -98,7 +98,9 @@ function inThisLab(text: string): string {
 }
 
 function run(command: string): Promise<{ failed: boolean; output: string }> {
-  const script = ['exec </dev/null 2>&1', known.alias, inThisLab(command)].join('\n');
+  // A reader has a terminal, on which a plan shows its diffs.
+  const typed = inThisLab(command).replace('musterctl plan', '$& --diff');
+  const script = ['exec </dev/null 2>&1', known.alias, typed].join('\n');
   const env = {
     ...process.env,
     LAB_NAME: lab.name,

@@ -35,26 +35,6 @@ export async function withFileChanges(
   return { ...plan, changes, trees: await readBundleChanges(pairs, { ...access, signal }) };
 }
 
-/** Redacts option values and file diffs from a plan for --no-diff, and keeps their names. */
-export function redactPlanContents(plan: PlanWithLocations): PlanWithLocations {
-  const changes = plan.changes.map((change) => ({
-    ...change,
-    options: change.options.map((option) => ({
-      ...option,
-      before: option.before.length === 0 ? [] : ['(old value)'],
-      after: option.after.length === 0 ? [] : ['(new value)'],
-    })),
-  }));
-  const bundles = plan.trees?.map(({ comparison, ...bundle }) => ({
-    ...bundle,
-    comparison: comparison && {
-      ...comparison,
-      files: comparison.files.map(({ diff: _diff, ...file }) => file),
-    },
-  }));
-  return { ...plan, changes, ...(bundles && { trees: bundles }) };
-}
-
 function pairsOfNew(text: string): BundleDigestPair[] {
   const options = tryParseUnitFile(text)?.options ?? [];
   return changedBundlePairs(

@@ -2,6 +2,7 @@ import { expandBraces } from '@muster/cli-base/args/expand-braces';
 import type { UnitChangeWithPath, OptionChangeWithLine } from './located-plan.ts';
 import { optionChangeLines } from './option-lines.ts';
 import { planLines, planWarningLines } from './plan-lines.ts';
+import { redactPlanContents } from './plan-values.ts';
 
 function changes(names: string, more: Partial<UnitChangeWithPath>): UnitChangeWithPath[] {
   return expandBraces(`${names}.service`).map((unit) => ({
@@ -27,8 +28,8 @@ function option(before: string[], after: string[]): OptionChangeWithLine {
   return { section: 'Service', name: 'X', before, after, needsRestart: true, path: 'a', line: 2 };
 }
 
-function text(all: UnitChangeWithPath[][], isFull = false): string {
-  const plan = {
+function planOf(all: UnitChangeWithPath[][]) {
+  return {
     revision: 1,
     project: 'shop',
     id: '8d1f03a',
@@ -42,8 +43,25 @@ function text(all: UnitChangeWithPath[][], isFull = false): string {
     others: [],
     refusals: [],
   };
-  return planLines(plan, { machineOf: (id) => id, hasColour: false, isFull }).join('\n');
 }
+
+function text(all: UnitChangeWithPath[][], isFull = false): string {
+  return planLines(planOf(all), { machineOf: (id) => id, hasColour: false, isFull }).join('\n');
+}
+
+test.each([
+  ['MemoryMax', '1G', '2G', '1G', '2G'],
+  ['ExecStart', 'db -p one', 'db -p two', '(old value)', '(new value)'],
+  ['UnknownOption', 'one', 'two', '(old value)', '(new value)'],
+  ['Environment', 'A=1 PASS=one', 'A=1 PASS=two', 'PASS=(old value)', 'PASS=(new value)'],
+  ['Environment', '"A=\\" b=1"', '"A=\\" b=2"', 'A=(old value)', 'A=(new value)'],
+  ['Environment', 'A=1 B=2', 'B=2 A=1', '(old value)', '(new value)'],
+])('in a log, %s=%s -> %s is %s -> %s', (name, old, now, before, after) => {
+  const plan = planOf([changes('db', { options: [{ ...option([old], [now]), name }] })]);
+  expect(redactPlanContents(plan, 'risky').changes[0]?.options).toMatchObject([
+    { name, before: [before], after: [after] },
+  ]);
+});
 
 test('a plan says who takes over whose data', () => {
   const renamedUnit = { action: 'create', from: null, path: null } as const;

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { ApiError } from '@muster/client/api-error';
 import type { ApiClient } from '@muster/client/client';
 import { escapeControls } from '@muster/core/text/printable';
@@ -12,8 +13,9 @@ import { foreseeUndoRefusal } from './atomic-apply.ts';
 import { withIdleTemplateWarnings } from './idle-templates.ts';
 import { addFileLocations, formatLocation } from './located-plan.ts';
 import type { SourceLineMapper, PlanWithLocations } from './located-plan.ts';
-import { redactPlanContents, withFileChanges } from './plan-files.ts';
+import { withFileChanges } from './plan-files.ts';
 import { planLines, planWarningLines } from './plan-lines.ts';
+import { redactPlanContents } from './plan-values.ts';
 import type { PlanOptions } from './project-options.ts';
 
 /** The state that a user requests for a project. */
@@ -49,6 +51,8 @@ export async function storeSecrets(client: ApiClient, { secrets }: DesiredProjec
 
 export interface FetchedPlan {
   readonly plan: PlanWithLocations;
+  /** Whether the plan lacks something that the user has not asked to hide. */
+  readonly hidesValues?: boolean;
   readonly missing: FilesToUploadByBundle;
   readonly machineOf: (id: string) => string;
 }
@@ -58,7 +62,7 @@ export async function fetchPlan(
   terminal: Terminal,
   client: ApiClient,
   { project, request, locator, bundles, unbuilt, toDownload }: DesiredProject,
-  { diff = true, atomic = false }: Pick<PlanOptions, 'diff' | 'atomic'>,
+  { diff, atomic = false }: Pick<PlanOptions, 'diff' | 'atomic'>,
 ): Promise<FetchedPlan> {
   terminal.progress(`Planning the changes of ${project}`);
   try {
@@ -71,7 +75,8 @@ export async function fetchPlan(
       toDownload,
       cluster: client,
     });
-    const described = diff ? whole : redactPlanContents(whole);
+    const isWhole = diff ?? (terminal.isLogged !== true || answer.isRedacted === true);
+    const described = isWhole ? whole : redactPlanContents(whole, diff === false ? 'all' : 'risky');
     const isSent = bundles !== undefined && located.refusals.length === 0;
     const { bytes, missing } = isSent
       ? await (await importBundleUploader()).findFilesToUpload(client, bundles)
@@ -83,7 +88,8 @@ export async function fetchPlan(
       ...(bytes > 0 && { bytesToSend: bytes }),
       ...(undoRefusal && { undoRefusal }),
     };
-    return { plan, missing, machineOf: machineLabeler(await client.machines()) };
+    const hidesValues = diff !== false && !isDeepStrictEqual(described, whole);
+    return { plan, hidesValues, missing, machineOf: machineLabeler(await client.machines()) };
   } catch (error) {
     return throwUnitErrors(terminal, locator, error);
   } finally {
@@ -94,10 +100,11 @@ export async function fetchPlan(
 /** Prints the plan as text. With -o json or yaml it goes to standard error. */
 export function printPlan(
   terminal: Terminal,
-  { plan, machineOf }: FetchedPlan,
+  { plan, hidesValues, machineOf }: FetchedPlan,
   { output, full = false }: PlanOptions,
 ): void {
   const text = planLines(plan, { machineOf, hasColour: terminal.hasColour, isFull: full });
+  if (hidesValues) text.splice(-1, 0, 'What may be secret is hidden: --diff shows it.');
   if (output === 'text') terminal.print(text.join('\n'));
   else terminal.printError(text.join('\n'));
   for (const line of planWarningLines(plan)) terminal.printError(line);

@@ -25,7 +25,7 @@ export interface PlanOptions extends OutputOptions, EnvironmentOptions {
   readonly rebuild?: boolean;
   readonly full?: boolean;
   readonly writeUnits?: boolean;
-  /** If false, the plan shows neither option values nor file diffs. */
+  /** If false, the plan has no values and no diffs. If absent, a log gets only harmless values. */
   readonly diff?: boolean;
   /** If absent, a failed revision is undone, except where a repair by hand lets it go on. */
   readonly atomic?: boolean;
@@ -56,6 +56,7 @@ export function withPlanOptions(command: Command): Command {
     .option('--reset', 'also revert what was changed by hand')
     .option('--force', 'accept likely mistakes, such as a misspelt option')
     .option('-l, --full', 'show each unit of the plan, and whole values')
+    .option('--diff', 'show variables, commands and lines of files in a pipe or in CI too')
     .option('--no-diff', 'show no values of options and no lines of files, as for a public log')
     .addOption(textFormatOption());
 }
