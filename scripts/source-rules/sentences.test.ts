@@ -8,7 +8,7 @@ const otherTexts: Exceptions = {
   'core/runtime/file-problem.ts': [1, "Node's errors"],
   'daemon/disk-usage.ts': [1, "du's errors, which share one exit status"],
   'cli/commands/units/status.ts': [1, "systemctl's output"],
-  'cli/program.ts': [3, "commander's errors, which its output hook gets without the code"],
+  'cli/program.ts': [4, "commander's errors, which its output hook gets without the code"],
   'cli-base/progress/invocation-log.ts': [2, 'the output of Node.js after a crash'],
   'cli-base/progress/log-hints.ts': [2, "the errors of users' programs"],
   'builds/build-messages.ts': [1, 'the output of Node.js after a crash'],
