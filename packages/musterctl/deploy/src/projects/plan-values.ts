@@ -8,7 +8,7 @@ type OptionValues = Pick<OptionChangeWithLine, 'before' | 'after'>;
 /** These hold names, paths, numbers and keywords. Any other option may have a password. */
 const harmlessSections = new Set(['Unit', 'Install', 'Timer', 'Path', 'Slice', xFilesSectionName]);
 const harmlessOption =
-  /^(?:(?:Memory|CPU|Tasks|Disk|Limit|Restart|Listen|Protect|Private|Machine)\w*|\w*(?:Sec|Directory|Ports?|Image|User|Group)|Type|Volume|Network|Secret|EnvironmentFile|LoadCredential|Route|Check|Sticky|Backup|Global|Conflicts)$/;
+  /^(?:(?:Memory|CPU|Tasks|Disk|Limit|Restart|Listen|Protect|Private|Machine)\w*|\w*(?:Sec|Directory|Ports?|Image|User|Group)|Type|Volume|Network|Files|Secret|EnvironmentFile|LoadCredential|Route|Check|Sticky|Backup|Global|Conflicts)$/;
 
 /**
  * Removes the lines of files from a plan, and the values of options. Their names stay.
