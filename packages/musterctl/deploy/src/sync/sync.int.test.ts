@@ -324,7 +324,7 @@ test('failures of git are one line with the cause, and without passwords', async
   expect(await sync('--timeout', '1', 'server:repo')).toMatchObject(failure('took too long'));
   env['GIT_ALLOW_PROTOCOL'] = 'file';
   expect(await sync('https://user:secret@git.example/shop')).toMatchObject(
-    failure('cannot fetch https://git.example/shop:'),
+    failure('cannot fetch https://***@git.example/shop:'),
   );
   env['PATH'] = cli.dir;
   expect(await sync('repo')).toMatchObject(failure('git cannot be run'));
