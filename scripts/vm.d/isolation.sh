@@ -21,7 +21,7 @@ try_isolation() {
     <"$REPO/packages/dev/e2e/src/confinement/isolation-probe.sh"
   say "isolation: $(on 1 -n 'uname -r; nft --version' | xargs)"
   rm -rf "$DIR"/package/{shut,free}
-  ctl limits set free "${quota[@]}" --ports 8000-8009 >/dev/null
+  ctl limits set free "${quota[@]}" --ports 8000-8009 --connect any >/dev/null
   ctl limits set shut "${quota[@]}" --ports 8100-8109 --connect 8001 >/dev/null
   # A run has the quota of its unit, and under emulation a small one makes its start very slow.
   # The four services together reserve the one CPU.

@@ -19,7 +19,7 @@ try_limits() {
   local project unit
   for project in calm wild; do
     rm -rf "${DIR:?}/package/$project"
-    ctl limits set "$project" --memory 512M --cpus 8 --units 8 --machines muster-role=server >/dev/null
+    ctl limits set "$project" --memory 512M --cpus 8 --units 8 --connect any --machines muster-role=server >/dev/null
   done
   confined_service calm-loop 'while :; do :; done' CPUQuota=45%
   for unit in wild-loop{1,2,3}; do confined_service "$unit" 'while :; do :; done'; done

@@ -26,13 +26,17 @@ const reservedPorts: readonly (readonly [PortSpan, string])[] = [
 /** `route-` prefixes the proxy's credentials. The others are systemd's slices or folders. */
 const reservedProjects = /^(?:route|system|user|machine|init|dbus)$/;
 
-/** Returns the limits after a request. Pure. @throws {InvalidInputError} */
+/**
+ * Returns the limits after a request. New ones are isolated unless it says otherwise. Pure.
+ * @throws {InvalidInputError}
+ */
 export function applyLimitsRequest(
   project: string,
   stored: ProjectLimits | null,
   request: LimitsRequest,
 ): ProjectLimits {
-  const given = { ...stored, ...request };
+  const initial: Partial<ProjectLimits> = stored ?? { connect: [] };
+  const given = { ...initial, ...request };
   const { memoryBytes, milliCpus, units, ports = [], hosts = [], machines = [] } = given;
   const problem = nameProblem(project) ?? requestProblem(request);
   if (problem !== null) throw new InvalidInputError(problem);

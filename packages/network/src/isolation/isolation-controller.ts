@@ -168,10 +168,10 @@ export class IsolationController {
       this.#loaded = null;
       await firewall.remove();
     }
-    const hasLimits = policy.projects.length > 0;
-    const text = this.#hasPassedProbe ? null : await firewall.probe(hasLimits);
+    // The probe also runs without isolated projects, because the first limits depend on its result.
+    const text = this.#hasPassedProbe ? null : await firewall.probe();
     if (text !== null) return { text, isLasting: !firewall.isInstalled() };
-    this.#hasPassedProbe = hasLimits;
+    this.#hasPassedProbe = true;
     if (isWanted) await this.#load(policy);
     return null;
   }

@@ -2,7 +2,7 @@ import { existsSync, readdirSync, statSync } from 'node:fs';
 import { projectSliceName } from '@muster/core/confinement/sandbox';
 import { MusterError } from '@muster/core/runtime/errors';
 import { readFileIfPresent } from '@muster/host/state-files/atomic-file';
-import { findNft, missingNft, NftTables, runOrThrow } from '../nftables/tables.ts';
+import { cgroupPrefix, findNft, missingNft, NftTables, runOrThrow } from '../nftables/tables.ts';
 import {
   confinedSliceName,
   isolationProbeScript,
@@ -21,11 +21,8 @@ export class IsolationError extends MusterError {
 export interface IsolationFirewall {
   /** The directory in which the cgroups of the projects' slices appear. */
   readonly sliceDirectory: string;
-  /**
-   * Returns why this machine cannot enforce any rules, or null.
-   * @param asksKernel - false only looks for the program, and so loads no module of the kernel
-   */
-  probe(asksKernel: boolean): Promise<string | null>;
+  /** Returns why this machine cannot enforce any rules, or null. */
+  probe(): Promise<string | null>;
   /** Returns whether `load` has been tried in this boot, and not been undone by `remove`. */
   isInstalled(): boolean;
   hasProcesses(project: string): Promise<boolean>;
@@ -54,8 +51,7 @@ const sliceDropIn = '[Unit]\nRefuseManualStop=yes\n';
 const maxStopsPerPass = 20;
 
 export function openIsolationFirewall(): IsolationFirewall {
-  const isUnified = existsSync('/sys/fs/cgroup/cgroup.controllers');
-  const prefix = isUnified ? '' : 'unified/';
+  const prefix = cgroupPrefix();
   const sliceDirectory = `/sys/fs/cgroup/${prefix}${confinedSliceName}`;
   const tables = new NftTables({
     name: 'muster-isolation',
@@ -65,11 +61,11 @@ export function openIsolationFirewall(): IsolationFirewall {
   });
   return {
     sliceDirectory,
-    probe: async (asksKernel) => {
+    probe: async () => {
       if (findNft() === null) return missingNft;
       if (!existsSync(`/sys/fs/cgroup/${prefix}init.scope`))
         return 'it has no cgroups v2: boot it with systemd.unified_cgroup_hierarchy=1';
-      return asksKernel ? tables.check(isolationProbeScript(prefix)) : null;
+      return tables.check(isolationProbeScript(prefix));
     },
     isInstalled: () => tables.isInstalled(),
     hasProcesses: (project) => isPopulated(`${sliceDirectory}/${projectSliceName(project)}`),

@@ -64,11 +64,15 @@ function tableBody(policy: IsolationPolicy, cgroupPrefix: string, priority: numb
     const verdict = isIsolated(each) ? `goto project-${each.project}` : 'accept';
     return `"${top}/${projectSliceName(each.project)}" : ${verdict}`;
   });
-  const closed = [...policy.projects.filter(isIsolated), { project: unknownProject, ports: [] }];
+  const isolated = policy.projects.filter(isIsolated);
+  const closed = [...isolated, { project: unknownProject, ports: [] }];
+  // A tag is a traffic class, because podman and VPNs give the bits of a packet's mark a meaning.
+  const tags = new Map(isolated.map(({ project }, i) => [project, `6d75:${(i + 1).toString(16)}`]));
   return [
     ...closed.map(({ project }) => counterOf(project)),
     ...nftBlock('chain shared', sharedRules(policy)),
-    ...closed.flatMap(projectChain),
+    ...closed.flatMap((each) => projectChain(each, tags.get(each.project))),
+    ...ownListenerChains(tags, top, priority),
     ...nftBlock('chain confined', [
       'meta l4proto != { tcp, udp, udplite, sctp, dccp } accept',
       ...withSet('socket cgroupv2 level 2 vmap', verdicts, ''),
@@ -107,12 +111,41 @@ function sharedRules({ projects, addresses }: IsolationPolicy): string[] {
   ];
 }
 
-function projectChain({ project, ports, connect = [] }: ProjectNetwork): string[] {
+function projectChain({ project, ports, connect = [] }: ProjectNetwork, tag?: string): string[] {
+  const toListener = `oif lo tcp dport ${formatPortSpan(clientPorts)} meta priority set ${tag} accept`;
   return nftBlock(`chain project-${project}`, [
     ...withSet('th dport', portList([...ports, ...connect]), 'accept'),
     'jump shared',
+    ...(tag === undefined ? [] : [toListener]),
     ...refusalRules(project),
   ]);
+}
+
+/**
+ * Lets a project reach its own listeners on ports that the kernel has chosen, as build tools do.
+ * Only the input hook knows the listener, so the packet carries the tag of its sender there.
+ */
+function ownListenerChains(
+  tags: ReadonlyMap<string, string>,
+  top: string,
+  priority: number,
+): string[] {
+  return [
+    ...nftBlock('chain input', [
+      `type filter hook input priority ${priority}`,
+      'iif != lo accept',
+      'tcp flags & (syn | ack) != syn accept',
+      ...[...tags].flatMap(([project, tag]) => [
+        `meta priority ${tag} socket cgroupv2 level 2 "${top}/${projectSliceName(project)}" accept`,
+        `meta priority ${tag} goto project-${project}`,
+      ]),
+    ]),
+    // NAT takes a packet for a container's published port past the input hook.
+    ...nftBlock('chain postrouting', [
+      `type filter hook postrouting priority ${priority}`,
+      ...withSet('oif != lo meta priority', [...tags.values()], 'drop'),
+    ]),
+  ];
 }
 
 function refusalRules(project: string): string[] {

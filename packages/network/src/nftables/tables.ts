@@ -133,6 +133,11 @@ Slice=muster.slice
   }
 }
 
+/** Returns the path of the cgroup2 hierarchy below /sys/fs/cgroup. */
+export function cgroupPrefix(): string {
+  return existsSync('/sys/fs/cgroup/cgroup.controllers') ? '' : 'unified/';
+}
+
 export function findNft(): string | null {
   const paths = ['/usr/sbin', '/sbin', '/usr/bin', '/usr/local/sbin'].map((top) => `${top}/nft`);
   return paths.find((path) => existsSync(path)) ?? null;

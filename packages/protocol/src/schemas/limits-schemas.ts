@@ -44,7 +44,8 @@ export const limitsRequest = strictObject(
     ports: Type.Optional(Type.Array(strictObject({ first: port, last: port }), { maxItems: 32 })),
     connect: Type.Optional(
       nullable(Type.Array(strictObject({ first: port, last: port }), { maxItems: 256 }), {
-        description: 'The ports that units may connect to besides their own. null: any port.',
+        description:
+          'The ports that units may connect to besides their own. null: any port. New limits get an empty list, but need this field if the project has units or a machine cannot isolate it.',
       }),
     ),
     hosts: Type.Optional(lists.hosts),

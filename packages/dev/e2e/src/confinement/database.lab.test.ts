@@ -61,10 +61,12 @@ test('a deployer applies the template without an edit, as a new environment', as
 test('the steps that limits set prints keep the rows of a running project', async () => {
   await sh('musterctl apply --yes units');
   await insert(1);
-  const steps = await sh(`! musterctl limits set shop ${quota} --ports 8000-8009`);
+  const set = `musterctl limits set shop ${quota}`;
+  expect(await sh(`! ${set} --ports 8000-8009`)).toContain('--connect none');
+  const steps = await sh(`! ${set} --connect none --ports 8000-8009`);
   const [, flags] = /this command with: (.+)/.exec(steps) ?? [];
   const commands = steps
-    .replace(/Repeat this command, .+/, `musterctl limits set shop ${quota} ${flags}`)
+    .replace(/Repeat this command, .+/, `${set} --connect none ${flags}`)
     .replace(/musterctl (?:destroy|apply)/g, '$& --yes')
     .replaceAll('DIRECTORY', 'units')
     .match(/musterctl .+/g);

@@ -6,6 +6,13 @@ verdict() { if { echo >"/dev/$1"; } 2>/dev/null; then echo open; else echo refus
 case $1 in
   try) for target in "${@:2}"; do verdict "$target"; done | xargs ;;
   check) verdict "$2" >>"$STATE_DIRECTORY/check" ;;
+  # Tries listeners of its own, on ports that the kernel chooses.
+  self)
+    perl -MIO::Socket::IP -le 'for $host ("127.0.0.1", "::1") {
+      $server = IO::Socket::IP->new(LocalHost => $host, Listen => 1);
+      print IO::Socket::IP->new(PeerHost => $host, PeerPort => $server->sockport) ? "open" : "refused";
+    }'
+    ;;
   # Tries a target again and again, and keeps a connection to an echo server.
   watch)
     exec 3<>"/dev/$3"

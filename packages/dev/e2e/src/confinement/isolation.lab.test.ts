@@ -13,6 +13,8 @@ const probe = '/usr/local/bin/probe';
 const quota = '--memory 1G --cpus 4 --units 5 --machines muster-role=server';
 /** The ports of the project `db`, of `my-shop`, and of a service without limits. */
 const [foreign, granted, own, unowned] = [8000, 8001, 8100, 6379];
+/** That service also has this port, from the range in which the kernel chooses. */
+const ofClients = 60_999;
 const state = '/var/lib/private/my-shop-state';
 const admin = (command: string): Promise<string> => lab.sh(1, `musterctl ${command}`);
 const tables = (machine: number) =>
@@ -26,7 +28,7 @@ const service = (command: string, more = ''): string =>
   `[Service]\nExecStart=${command}\nMemoryMax=64M\nCPUQuota=30%\n${more}`;
 
 function machineSetup(machine: number, etcd: string): string {
-  const echo = `[Service]\nExecStart=${probe} serve ${foreign} ${granted} ${own} ${unowned} 80`;
+  const echo = `[Service]\nExecStart=${probe} serve ${foreign} ${granted} ${own} ${unowned} ${ofClients} 80`;
   return `${installation()}; cp -rL ${etcd} /usr/lib/muster
     ${put(probe, readFileSync(`${import.meta.dirname}/isolation-probe.sh`, 'utf8'))} chmod +x ${probe}
     ${put('/etc/systemd/system/echo.service', echo)} systemctl start echo
@@ -78,7 +80,7 @@ describe.each(labSystems)('network isolation on %s', (system) => {
     // Isolation has to work without the firewall, which would refuse a machine that lacks nft.
     await admin('cluster set firewall=off');
     await admin('cluster set rebalance=manual');
-    await admin(`limits set db ${quota} --ports 8000-8009`);
+    await admin(`limits set db ${quota} --ports 8000-8009 --connect any`);
     await lab.sh(1, `${projectFiles()} musterctl apply --yes --project db /root/db`);
   });
   afterAll(() => lab.down());
@@ -96,6 +98,8 @@ describe.each(labSystems)('network isolation on %s', (system) => {
       ...Object.fromEntries([own, granted, 80].flatMap((port) => at(port, 'open'))),
       ...Object.fromEntries(at(foreign, 'refused')),
       [`tcp/::1/${unowned}`]: 'refused',
+      [`tcp/::1/${ofClients}`]: 'refused',
+      [`tcp/127.0.0.1/${ofClients}`]: 'refused',
       // The second machine is still outside the cluster.
       [`tcp/${second}/${unowned}`]: 'open',
     });
@@ -140,9 +144,9 @@ describe.each(labSystems)('network isolation on %s', (system) => {
     await deployer('env set my-site PUBLIC=shown PASSWORD=canary');
 
     const first =
-      await build(`echo $(${probe} try tcp/::1/${granted} tcp/::1/${foreign}) $PUBLIC $PASSWORD
+      await build(`echo $(${probe} try tcp/::1/${granted} tcp/::1/${foreign}) $(${probe} self) $PUBLIC $PASSWORD
       cat key /run/credstore/*; mkdir dist; cp -P key dist; ln -s /opt/closed $BUILD_CACHE/link`);
-    expect(first).toMatch(/up to 1G of memory[^]*open refused shown\n[^]*status 0$/);
+    expect(first).toMatch(/up to 1G of memory[^]*open refused open open shown\n[^]*status 0$/);
     expect(await deployer('apply --yes /root/site/units')).toMatch(/^Project.*\nNothing to do/);
     expect(await admin('plan /root/site/units')).toContain('Nothing to do');
 

@@ -42,7 +42,7 @@ describe.each(labSystems)('a confined shop on %s', (system) => {
     await lendLibraries();
     await admin(`start ${units}/proxy/proxy.service`);
     await admin(
-      'limits set shop --memory 4G --cpus 4 --units 20 --ports 8030-8039 --hosts shop.example.com,shop.localhost',
+      'limits set shop --connect any --memory 4G --cpus 4 --units 20 --ports 8030-8039 --hosts shop.example.com,shop.localhost',
     );
     const invitation = await admin('token create deployer shop-ci --project shop');
     await admin(`${/musterctl (login .*)/.exec(invitation)?.[1]} --directory /root/ci`);

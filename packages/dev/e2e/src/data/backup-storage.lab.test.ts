@@ -95,7 +95,7 @@ echo 'retrying https://kim:hidden@storage/?sig=hidden' >&2
 exec nice -n -10 /usr/bin/restic "$@"`;
   await putFiles(lab, 2, { '/root/canary/file': 'canary', '/usr/local/bin/restic': restic });
   await lab.sh(2, 'chmod +x /usr/local/bin/restic');
-  await ctl('limits set wiki --memory 1G --cpus 1 --units 3');
+  await ctl('limits set wiki --connect any --memory 1G --cpus 1 --units 3');
   await deployer('apply --yes wiki');
 
   const output = await deployer('data backup wiki-db');

@@ -41,7 +41,7 @@ async function reboot(machine: number): Promise<void> {
 beforeAll(async () => {
   cluster = await Cluster.up(2, { ...longLease, servers: 1, system: 'host', storage: true }, lab);
   await ctl(`cordon ${cluster.at(2).id}`);
-  await ctl('limits set hog --memory 1G --cpus 1 --units 2 --disk 100M');
+  await ctl('limits set hog --connect any --memory 1G --cpus 1 --units 2 --disk 100M');
 });
 afterAll(() => lab.down());
 

@@ -80,7 +80,7 @@ test('the cluster downloads what a plan has announced, for a unit and for its bu
 });
 
 test("a deployer's download gets musterctl's digest, and no key that an admin would use", async () => {
-  await musterctl('limits set blog --memory 1G --cpus 1 --units 5');
+  await musterctl('limits set blog --connect any --memory 1G --cpus 1 --units 5');
   writeProject('blog', [publish('engine')]);
   expect(await musterctl('--as-deployer blog apply --yes blog/units')).toMatch(/status 0$/);
   expect(await seenBy('blog', 'engine/name')).toBe('engine');

@@ -65,7 +65,7 @@ test('three servers follow a branch with the rights of a deployer', async () => 
     1,
     `set -e; cd /srv/shop; git init -qb main; git config user.name kim; git config user.email kim@example.org
     git add -A; git commit -qm first; git tag first; cd /root
-    musterctl limits set shop --memory 4G --cpus 4 --units 10 --ports 9000-9009
+    musterctl limits set shop --connect any --memory 4G --cpus 4 --units 10 --ports 9000-9009
     ${logIn('reader', '')}; ${logIn('deployer', '--project shop')}
     musterctl load alert.service; musterctl notify set --unit alert --format text --after 10s --deploys
     musterctl new sync https://127.0.0.1/shop.git --path units --as-deployer shop

@@ -28,7 +28,7 @@ test('a unit with limits decrypts its own secret, in a project that is kept toge
   await lab.sh(
     1,
     `set -e; cd /srv; export HOME=/root PASSWORD=sword
-    musterctl limits set shop --memory 256M --cpus 1 --units 5
+    musterctl limits set shop --connect any --memory 256M --cpus 1 --units 5
     ${block('age-keygen')}
     ${block('printf %s "$PASSWORD"')}
     musterctl lint --confined units

@@ -57,7 +57,9 @@ afterAll(async () => {
 });
 
 test('a project with limits needs its wildcard among its hosts', async () => {
-  await sh('musterctl limits set saas --memory 2G --cpus 2 --units 5 --ports 8000-8009');
+  await sh(
+    'musterctl limits set saas --connect any --memory 2G --cpus 2 --units 5 --ports 8000-8009',
+  );
   await expect(deploy('saas', '*.example.com')).rejects.toThrow('is not for a host of saas');
   await sh("musterctl limits set saas --hosts '*.example.com'");
   expect(await deploy('saas', '*.example.com')).toContain('it has no trusted certificate yet');
@@ -70,7 +72,9 @@ test('the wildcard has a temporary certificate, and an exact host of another pro
   await deploy('shop', 'shop.example.com');
   await untilText(() => visit('shop.example.com', pebbleRoot), /^shop shop.example.com$/);
 
-  await sh('musterctl limits set bank --memory 1G --cpus 1 --units 1 --hosts bank.example.com');
+  await sh(
+    'musterctl limits set bank --connect any --memory 1G --cpus 1 --units 1 --hosts bank.example.com',
+  );
   await untilText(() => visit('bank.example.com', root), /^No route has this host/);
 });
 

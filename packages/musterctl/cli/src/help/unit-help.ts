@@ -193,7 +193,7 @@ export const projectHelp = {
     examples: [
       ['limits set shop --memory 8G --cpus 4 --units 20', 'sets the quota of a project'],
       ['limits set shop --ports 8000-8099', 'gives it ports'],
-      ['limits set shop --connect 5432', 'closes all ports of others to it, except this one'],
+      ['limits set shop --connect 5432', 'lets it reach this port of another project'],
     ],
   },
   'limits remove': {

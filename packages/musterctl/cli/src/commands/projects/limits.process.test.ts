@@ -21,7 +21,7 @@ test('limits are set, listed, named in a plan, and removed after the deployers',
     await run('limits set shop --memory 8GB --cpus 0.5 --units 20 --ports 8000-8099,5432'),
   ).toEqual({
     status: 0,
-    out: 'Project shop is sandboxed. Its names begin with shop-.\n',
+    out: 'Project shop is sandboxed. Its names begin with shop-.\nOn the machines it reaches only its own ports, DNS and the proxy. --connect opens others.\n',
     err: '',
   });
   cluster.placed.addMachine(firstId, '127.0.0.1', {
@@ -29,7 +29,7 @@ test('limits are set, listed, named in a plan, and removed after the deployers',
     lacksPortFilter: true,
   });
   const { out, err } = await run('limits');
-  expect(out).toMatch(/^shop +0\/8G +0\/0\.5 +0\/20 +5432,8000-8099 +any$/m);
+  expect(out).toMatch(/^shop +0\/8G +0\/0\.5 +0\/20 +5432,8000-8099 +none$/m);
   expect(err).toContain('ignores SocketBindDeny= on old');
   cli.unitFile('shop-a.service', '# web\n\n[Service]\nUser=root\nExecStart=/bin/true\n');
   expect((await run(`plan --project shop ${cli.dir}`)).err).toContain(

@@ -79,7 +79,7 @@ export function defineLimitsVerb(limits: Command, context: CommandContext): void
       warn(context, [...removals, ...machineWarnings(body.limits)]);
       assertFreshResponse(context);
     });
-  withLimitOptions(limits.command('set'), 'any')
+  withLimitOptions(limits.command('set'))
     .description('give a project a quota and a sandbox, or change its limits')
     .argument('<project>', 'its name, which is also the prefix of its units')
     .action((project: string, options: LimitOptions) => set(context, project, options));
@@ -94,7 +94,7 @@ export function defineLimitsVerb(limits: Command, context: CommandContext): void
     });
 }
 
-export function withLimitOptions(command: Command, initialConnect: 'any' | 'none'): Command {
+export function withLimitOptions(command: Command): Command {
   return command
     .option('--memory <size>', 'quota for the sum of MemoryMax=', parseSize)
     .option('--cpus <number>', 'quota for the sum of CPUQuota=; 1 is 100%', parseCpus)
@@ -105,7 +105,7 @@ export function withLimitOptions(command: Command, initialConnect: 'any' | 'none
     .option('--ports <list>', 'its ports, such as 8000-8099,5432', addPorts)
     .option(
       '--connect <list>',
-      `other ports that it may reach, none or any (initially: ${initialConnect})`,
+      'other ports that it may reach, none (initially) or any',
       addConnect,
     )
     .option('--hosts <list>', 'the hosts that Route= may name', addWords)
@@ -137,9 +137,13 @@ async function set(context: CommandContext, project: string, options: LimitOptio
   if (Object.keys(request).every((key) => key === 'force'))
     throw new UsageError('say what to set, as in --memory 8G --cpus 4 --units 20');
   const body = await context.connect().setLimits(project, request);
+  const isolation =
+    body.limits?.connect?.length === 0
+      ? '\nOn the machines it reaches only its own ports, DNS and the proxy. --connect opens others.'
+      : '';
   const text =
     body.limits?.previewHosts === undefined
-      ? `Project ${project} is sandboxed. Its names begin with ${projectNamePrefix(project)}.`
+      ? `Project ${project} is sandboxed. Its names begin with ${projectNamePrefix(project)}.${isolation}`
       : `The limits of ${project} and its previews are set.`;
   await context.printResult(body, text);
   printLimitsWarnings(context, body);

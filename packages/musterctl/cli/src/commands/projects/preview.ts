@@ -17,7 +17,7 @@ const tokenSeconds = 90 * 24 * 3600;
 
 export function definePreviewVerb(preview: Command, context: CommandContext): void {
   preview.description('allow and remove previews of pull requests');
-  withLimitOptions(preview.command('enable'), 'none')
+  withLimitOptions(preview.command('enable'))
     .description("give a project's previews a common quota and a deployer")
     .argument('<project>', 'the name of production', parseProjectName)
     .action((project: string, options: LimitOptions) => enable(context, project, options));
