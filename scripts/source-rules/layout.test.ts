@@ -21,7 +21,7 @@ const order: Readonly<Record<string, string>> = {
   api: 'http v1 lists access listen names timers limits firewall encryption routes credentials files rolling-updates units projects machines use updates servers backups restores runs builds data local cluster problems notify inspect journals events fleet',
   host: 'runtime config state-files machine',
   provision: 'names credentials caches files probes',
-  network: 'nftables isolation firewall encryption',
+  network: 'nftables isolation firewall encryption trial',
   data: 'scripts operations machine',
   ingress: 'haproxy proxy certificates',
   servers: 'dev-etcd members health maintenance backups notices',

@@ -15,6 +15,8 @@ import { writeFileAtomically } from '@muster/host/state-files/atomic-file';
 import { openNumberMapFile } from '@muster/host/state-files/map-files';
 import type { TunnelController } from '@muster/network/encryption/tunnel-controller';
 import type { IsolationController } from '@muster/network/isolation/isolation-controller';
+import { TrialFirewall } from '@muster/network/trial/trial-firewall';
+import { openTrialHost } from '@muster/network/trial/trial-host';
 import { createCredentialController } from '@muster/provision/credentials/create-controller';
 import { MachineEnvUpdater } from '@muster/provision/machine-env-file';
 import { MountPointCleaner } from '@muster/provision/mount-points';
@@ -99,6 +101,7 @@ function assembleAgent(
   const emptyStarts = { markers: new UnitStartMarkers(), storage, openView, clock, log };
   const host = openBundleMountHost(context);
   const mountPoints = new MountPointCleaner({ host, stateDirectory: config.state, clock, log });
+  const trial = createTrialFirewall(context);
   const agent = new Agent({
     containers,
     unitHost: host,
@@ -110,6 +113,7 @@ function assembleAgent(
     hostDropIns: config.agent.manager === 'system' ? readHostDropIns : undefined,
     firewall: firewall ?? undefined,
     tunnel: tunnel ?? undefined,
+    trial,
     prober: pauseAwareProber(prober, clock),
     portStore: openNumberMapFile(join(config.state, 'ports.json'), log),
     upHistoryStore: openNumberMapFile(join(config.state, 'up.json'), log),
@@ -129,7 +133,21 @@ function assembleAgent(
     keptFiles,
     observer: metrics.agent,
   });
-  return { agent, systemd, outage, environment, checkpoints, retirement, prober, mountPoints, log };
+  const loops = { retirement, mountPoints, trial };
+  return { agent, systemd, outage, environment, checkpoints, prober, log, ...loops };
+}
+
+/** Only a machine that `init`, `join` or `restore` has set up can be part of a test restore. */
+function createTrialFirewall({ config, registry, clock, log }: DaemonContext) {
+  if (config.membership === undefined || config.agent.manager !== 'system') return undefined;
+  return new TrialFirewall({
+    agent: registry.agent,
+    machines: registry.machines,
+    host: openTrialHost(),
+    stateDirectory: config.state,
+    clock,
+    log: log.child({ component: 'firewall' }),
+  });
 }
 
 /** The default snapshot depends on the cluster and its latest restore, so both have to be known. */
@@ -204,6 +222,7 @@ async function runAgent(
   void parts.containers.networks?.watch({ clock: context.clock, log }, loops.signal);
   void parts.containers.pulled?.run(loops.signal);
   void parts.mountPoints.run(loops.signal);
+  void parts.trial?.run(loops.signal);
   await Promise.race([work, retirement.run(signal)]);
 
   runner.hangUp();

@@ -18,6 +18,8 @@ import { proxyProvider } from './proxy.ts';
 import type { ProxyConfigUpdater, ProxyProviderOptions } from './proxy.ts';
 import { timerStampProvider } from './stamps.ts';
 import type { TimerStampOptions } from './stamps.ts';
+import { trialProvider } from './trial.ts';
+import type { TrialRules } from './trial.ts';
 import { tunnelProvider } from './tunnel.ts';
 import type { TunnelReadiness } from './tunnel.ts';
 import { backupFilesProvider, diskImageProvider } from './unit-data.ts';
@@ -40,6 +42,8 @@ export interface ProviderOptions
   readonly proxy?: ProxyConfigUpdater | undefined;
   /** Without this, units start whether or not the cluster encrypts its traffic. */
   readonly tunnel?: TunnelReadiness | undefined;
+  /** Without this, the units of a test restore reach the outside world. */
+  readonly trial?: TrialRules | undefined;
 }
 
 /** Lists the providers in the order in which they work. A pull may need a credential, or files. */
@@ -52,6 +56,7 @@ export function createProviders(
 ): readonly Provider[] {
   const { credentials, containers, dataHost } = options;
   return [
+    options.trial && trialProvider(options.trial),
     options.tunnel && tunnelProvider(options.tunnel),
     confinementCheckProvider(options.hostClash),
     hostDropInProvider(options),

@@ -21,6 +21,8 @@ export interface BackupContents extends UnitsInBackup {
   readonly projects: readonly string[];
   /** Null without `--trial`. With it, the lists of units cover only the trial. */
   readonly trialProjects: readonly string[] | null;
+  /** The values of `--allow-outgoing`. */
+  readonly trialAllow?: readonly string[] | undefined;
 }
 
 interface UnitsInBackup {

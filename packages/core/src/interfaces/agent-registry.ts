@@ -21,7 +21,7 @@ export interface AgentSnapshot {
   /** Units from before `acceptedAt` are kept if the assignments would stop or restart them. */
   readonly keepsUnits?: true;
   /** The cluster's latest restore. Absent if there was none. */
-  readonly restore?: Pick<Restore, 'id' | 'at' | 'isTrial'>;
+  readonly restore?: Pick<Restore, 'id' | 'at' | 'isTrial' | 'allowOutgoing'>;
   /** The hold after a restore is in effect, so the agent starts, stops and restarts nothing. */
   readonly isOnHold?: true;
   /** The revision at which the last hold ended. Absent if there was none, or it is in effect. */

@@ -54,8 +54,22 @@ export interface RestoreRequest extends Omit<RecoverRequest, 'verb'> {
   /** The logins and machines that are revoked before the API opens. */
   readonly revoke: readonly string[];
   /** Makes a separate cluster for a rehearsal, which has only these projects. */
-  readonly trial?: { readonly projects: readonly string[] };
+  readonly trial?: TrialRequest;
   readonly isDryRun: boolean;
+}
+
+export interface TrialRequest {
+  readonly projects: readonly string[];
+  /** The networks of `--allow-outgoing`, or the word `any`. */
+  readonly allow?: readonly string[] | undefined;
+}
+
+/** Returns the options that ask for a trial. The same request gives the same list. */
+export function trialArguments(trial: TrialRequest | null | undefined): string[] {
+  if (trial == null) return [];
+  const projects = trial.projects.toSorted().map((name) => `--project=${name}`);
+  const allow = (trial.allow ?? []).toSorted().map((network) => `--allow-outgoing=${network}`);
+  return ['--trial', ...projects, ...allow];
 }
 
 /** Makes this machine's musterd trust a restored or replaced etcd, while keeping its units. */

@@ -75,12 +75,22 @@ export interface Restore {
   readonly hasNewKeys?: true;
   /** The cluster is a rehearsal beside production, so it writes no backups and orders no certificates. */
   readonly isTrial?: true;
+  /** The networks outside the cluster that a trial may reach. Absent if it may reach all. */
+  readonly allowOutgoing?: readonly string[];
   readonly hold: RestoreHoldState;
   /** Who confirmed `musterctl accept`. Absent until the restore is accepted. */
   readonly acceptedBy?: Origin;
   /** The machines that had not returned when the hold ended. Absent until it ends. */
   readonly late?: readonly string[];
   readonly modRevision: Revision;
+}
+
+/** muster pulls images and reads the storage in this slice, which a trial's rules leave open. */
+export const downloadSlice = 'system-muster.slice';
+
+/** Says what to do about a machine that cannot load the rules of a trial. */
+export function openTrialRefusal(problem: string): string {
+  return `this machine cannot keep a test restore from the outside world, because ${problem}. Correct that, or start over with --allow-outgoing any, which lets the units send mail and charge cards with production's secrets`;
 }
 
 /** Whether no unit may be placed, started or stopped because of a restore. */

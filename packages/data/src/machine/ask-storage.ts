@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import type { StorageAnswer, StorageProbe } from '@muster/agent/prepare/empty-start-guard';
 import { backupSecretOf } from '@muster/core/data/backup-job';
 import type { BackupGroup } from '@muster/core/model/backup-group';
+import { downloadSlice } from '@muster/core/recovery/restore';
 import { tryOrNull } from '@muster/core/runtime/errors';
 import type { Log } from '@muster/core/runtime/log';
 import { runProgram } from '@muster/systemd/programs/run-program';
@@ -24,6 +25,7 @@ export function openStorageProbe(log: Log): StorageProbe {
       const properties = [
         `Description=Search for snapshots of ${unit}`,
         `EnvironmentFile=${secretFile(group)}`,
+        `Slice=${downloadSlice}`,
         'RuntimeMaxSec=30',
         'TimeoutStopSec=1',
       ].map((property) => `--property=${property}`);

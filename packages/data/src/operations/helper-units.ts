@@ -1,6 +1,7 @@
 import { dataRestoreHelperPrefix } from '@muster/core/data/backup-job';
 import type { DataOperationState } from '@muster/core/model/data-operation';
 import { dataMoveHelperPrefix } from '@muster/core/model/pin';
+import { downloadSlice } from '@muster/core/recovery/restore';
 import { CommandFailedError } from '@muster/core/runtime/command-errors';
 import { optionValues } from '@muster/core/unit-file/parser';
 import { parseUnitName } from '@muster/core/unit-file/unit-name';
@@ -27,7 +28,7 @@ export function helperFile(
   ];
   if (kind === 'move') lines.push('[X-Fleet]', 'Global=true');
   else {
-    lines.push('Type=oneshot');
+    lines.push('Type=oneshot', `Slice=${downloadSlice}`);
     if (machine === to) lines.push(`EnvironmentFile=-/run/credstore/${secret}`);
     lines.push('[X-Fleet]', `MachineID=${machine}`);
   }

@@ -35,6 +35,7 @@ export async function readBackupContents(
     hasStorage: records.backupStorage !== null,
     projects: [...records.projects.keys()].sort(),
     trialProjects: trial?.projects ?? null,
+    trialAllow: trial?.allow,
     ...unitsInBackup({ ...records, units }, now),
   };
 }

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { unpackBackup } from '@muster/cluster-backup/unpack';
+import { trialArguments } from '@muster/core/interfaces/setup';
 import type { RecoverRequest, RestoreRequest } from '@muster/core/interfaces/setup';
 import type { MachineInBackup } from '@muster/core/recovery/restore';
 import { readMembership } from '@muster/host/config/membership';
@@ -35,10 +36,10 @@ import { reportNewKeys } from './report-new-keys.ts';
 import { stageNewServer } from './stage-server.ts';
 import type { RestoreWorkspace } from './private-etcd.ts';
 import { stageSnapshot } from './stage-snapshot.ts';
-import { stageTrial } from './stage-trial.ts';
+import { assertTrialEnforceable, stageTrial } from './stage-trial.ts';
 import { surveyCluster, withEtcdAdmin } from './survey.ts';
 import { readPendingRestore, switchToStagedFiles } from './switch-files.ts';
-import type { RestoreServiceControl } from './switch-files.ts';
+import type { PendingRestore, RestoreServiceControl } from './switch-files.ts';
 import { inWorkDirectory, restoreWorkDirectory } from './work-directory.ts';
 
 const services: RestoreServiceControl = {
@@ -59,7 +60,7 @@ export async function restore(
   const file = request.verb === 'restore' ? request.file : null;
   const isDryRun = request.verb === 'restore' && request.isDryRun;
   const revoke = request.verb === 'restore' ? request.revoke : [];
-  const trial = trialFlags(request.verb === 'restore' ? request.trial?.projects : undefined);
+  const trial = trialArguments(request.verb === 'restore' ? request.trial : null);
   const interrupted = await readPendingRestore(state);
   if (interrupted === null) {
     const place = { directory: restoreWorkDirectory(state), etcd: etcdProgram() };
@@ -71,15 +72,16 @@ export async function restore(
   } else if (
     interrupted.file !== file ||
     isDryRun ||
-    trial !== trialFlags(interrupted.trialProjects) ||
+    trial.join() !== trialArgumentsOf(interrupted).join() ||
     revoke.some((name) => !interrupted.revoke?.includes(name)) ||
     (request.hasNewKeys && !interrupted.hasNewKeys)
   ) {
     const command = interrupted.file === null ? 'recover' : `restore ${interrupted.file}`;
     const flag = interrupted.hasNewKeys === true ? ' --new-keys' : '';
     const names = (interrupted.revoke ?? []).map((name) => ` --revoke ${name}`).join('');
+    const words = [`${command}${flag}${names}`, ...trialArgumentsOf(interrupted)];
     throw new SetupError(
-      `"musterctl ${command}${flag}${names}${trialFlags(interrupted.trialProjects)}" was interrupted here; run that again first`,
+      `"musterctl ${words.join(' ')}" was interrupted here; run that again first`,
     );
   }
   const mark = await readPendingRestore(state);
@@ -87,8 +89,8 @@ export async function restore(
   if (!isDryRun) await awaitAndReportRestore(setup);
 }
 
-function trialFlags(projects: readonly string[] | undefined): string {
-  return projects === undefined ? '' : [' --trial', ...projects].join(' --project ');
+function trialArgumentsOf({ trialProjects: projects, trialAllow }: PendingRestore): string[] {
+  return trialArguments(projects && { projects, allow: trialAllow });
 }
 
 async function fromBackup(
@@ -97,7 +99,8 @@ async function fromBackup(
   place: RestoreWorkspace,
 ): Promise<void> {
   const { config, membership, clock, step, say } = setup;
-  const { file, isForced, hasNewKeys = false, revoke } = request;
+  const { file, isForced, hasNewKeys = false, revoke, trial } = request;
+  if (trial !== undefined) await assertTrialEnforceable(trial);
   const server = await checkRestoreTarget(setup, request.isDryRun ? null : request);
   const identities = await Promise.all(request.identityFiles.map(readAgeKeyFile));
   step('checking the backup');
@@ -113,9 +116,13 @@ async function fromBackup(
   if (!request.isDryRun) {
     const backup = { ...unpacked, file };
     const source = { snapshot, prefix, server, isForced, hasNewKeys, revoke, backup };
-    return request.trial === undefined
+    return trial === undefined
       ? stageNewServer(setup, place, source)
-      : stageTrial(setup, place, { ...source, trialProjects: request.trial.projects });
+      : stageTrial(setup, place, {
+          ...source,
+          trialProjects: trial.projects,
+          trialAllow: trial.allow,
+        });
   }
   step('opening the data');
   const now = clock.now();

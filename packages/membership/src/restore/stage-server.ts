@@ -4,6 +4,7 @@ import type { Identity } from '@muster/core/model/access';
 import type { MachineInBackup, Restore } from '@muster/core/recovery/restore';
 import { writeMembership } from '@muster/host/state-files/membership-file';
 import { EtcdIdentityFile } from '@muster/host/state-files/store-identity-file';
+import { pickDefined } from '@muster/protocol/schemas/transition';
 import { bundleStoreDirectory, listStoredBundles } from '@muster/provision/files/store-files';
 import { lastActedOnRevision } from '@muster/registry/view/store-identity';
 import { LocalEtcd } from '@muster/servers/members/local-etcd';
@@ -40,6 +41,7 @@ export interface RestoreSource {
   readonly hasNewKeys: boolean;
   readonly revoke?: readonly string[];
   readonly trialProjects?: readonly string[];
+  readonly trialAllow?: readonly string[] | undefined;
   /** Null if the data is this server's own. */
   readonly backup: (UnpackedBackup & { readonly file: string }) | null;
 }
@@ -118,7 +120,7 @@ async function takeOver(
   const facts = { id, fileHash, firstRevision, savedAt, at: setup.clock.now(), isForced };
   const { revoked, summary: revocations } = await findRevocations(setup, source, staged, survey);
   const state = { hold: 'held' as const, ...(hasNewKeys && { hasNewKeys }) };
-  const trial = saved.restore?.isTrial && { isTrial: saved.restore.isTrial };
+  const trial = saved.restore && pickDefined(saved.restore, ['isTrial', 'allowOutgoing']);
   const record = { ...facts, ...state, ...trial, server: server.id, machines, revocations };
   await makeOnlyServer(staged, { restore: record, server, holder, lockedOut, revoked });
   if (survey.ownStore?.alerts !== undefined)
@@ -186,6 +188,7 @@ export async function markReady(
     hasNewKeys,
     revoke,
     trialProjects: source.trialProjects,
+    trialAllow: source.trialAllow,
     member: { name: machine, address, peers: [], token: id, quotaBytes, isLarge },
     unpacked: backup && { bundles: backup.bundles, bundlesDirectory: backup.bundlesDirectory },
   } satisfies PendingRestore);

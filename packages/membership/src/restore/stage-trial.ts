@@ -1,7 +1,11 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { TrialRequest } from '@muster/core/interfaces/setup';
+import { openTrialRefusal } from '@muster/core/recovery/restore';
 import { findProxyUnit } from '@muster/core/routes/proxy-unit';
 import { InvalidInputError } from '@muster/core/runtime/errors';
 import type { Membership } from '@muster/host/config/membership';
+import { openTrialHost } from '@muster/network/trial/trial-host';
 import { RestoredEtcdEditor } from '@muster/registry/members/restored-data';
 import { LocalEtcd } from '@muster/servers/members/local-etcd';
 import { trustRestoredEtcd } from '@muster/servers/notices/accept-restored-store';
@@ -34,6 +38,7 @@ export async function stageTrial(
   source: TrialSource,
 ): Promise<void> {
   const { server, backup, trialProjects } = source;
+  const allowOutgoing = allowedNetworks(source.trialAllow);
   if (setup.membership !== null && (await hasThisTrial(setup, setup.membership, source))) return;
   await assertSpareMachine(setup);
   setup.step('opening the data');
@@ -66,6 +71,7 @@ export async function stageTrial(
     machines: [],
     isForced: false,
     isTrial: true,
+    ...(allowOutgoing && { allowOutgoing }),
     hold: 'held',
   } as const;
   await makeOnlyServer(staged, { restore, server, holder, lockedOut: [], revoked: [] });
@@ -73,6 +79,16 @@ export async function stageTrial(
   await staged.close();
   await trustRestoredEtcd(files, { clusterId: saved.clusterId, restore });
   await markReady(setup, place, { ...source, id, isLarge });
+}
+
+/** @throws {SetupError} if the trial needs rules that this machine cannot load */
+export async function assertTrialEnforceable({ allow }: TrialRequest): Promise<void> {
+  const problem = allowedNetworks(allow) === undefined ? null : await openTrialHost().probe();
+  if (problem !== null) throw new SetupError(openTrialRefusal(problem));
+}
+
+function allowedNetworks(allow: readonly string[] = []): string[] | undefined {
+  return allow.includes('any') ? undefined : allow.toSorted();
 }
 
 /**
@@ -100,11 +116,12 @@ function projectList({ projects }: ClusterSnapshot): string {
 function hasThisTrial(
   { config: { state } }: Setup,
   { prefix }: Membership,
-  { server: { address }, backup, trialProjects }: TrialSource,
+  { server: { address }, backup, trialProjects, trialAllow }: TrialSource,
 ): Promise<boolean> {
   return withEtcdAdmin({ state, prefix, address }, async ({ store }) => {
     const { restore, projects } = await new RestoredEtcdEditor(store, prefix).snapshot('');
     if (!restore?.isTrial || restore.hold !== 'held') return false;
+    if (!isDeepStrictEqual(restore.allowOutgoing, allowedNetworks(trialAllow))) return false;
     return (
       restore.fileHash === backup.fileHash && trialProjects.every((name) => projects.has(name))
     );

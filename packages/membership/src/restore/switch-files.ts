@@ -23,6 +23,7 @@ export interface PendingRestore {
   readonly revoke?: readonly string[];
   /** Absent unless the command has `--trial`. */
   readonly trialProjects?: readonly string[] | undefined;
+  readonly trialAllow?: readonly string[] | undefined;
   readonly member: EtcdMemberConfig;
   readonly unpacked: Pick<UnpackedBackup, 'bundles' | 'bundlesDirectory'> | null;
 }

@@ -6,6 +6,7 @@ import { LocalHaproxy } from '@muster/ingress/proxy/local-haproxy';
 import { openTunnelHost } from '@muster/network/encryption/tunnel-host';
 import { openFirewallHost } from '@muster/network/firewall/firewall-host';
 import { openIsolationFirewall } from '@muster/network/isolation/nftables';
+import { openTrialHost } from '@muster/network/trial/trial-host';
 import { openCredentialFiles } from '@muster/provision/credentials/credential-files';
 import { FileCheckpointStore } from '@muster/systemd/manager/checkpoint-store';
 import { openSystemd } from '@muster/systemd/manager/manager';
@@ -27,6 +28,7 @@ const clusterFiles = [
   'isolation.json',
   'firewall.json',
   'tunnel.json',
+  'trial.json',
   'lease.json',
   'known-store.json',
   'notice.json',
@@ -88,6 +90,7 @@ export async function removeUnits(setup: Setup): Promise<void> {
   await systemd.reload();
   await systemd.close();
   await openIsolationFirewall().remove();
+  await openTrialHost().remove();
   for (const name of ['units', 'refused.json']) {
     await rm(join(config.runtime, name), { recursive: true, force: true });
   }

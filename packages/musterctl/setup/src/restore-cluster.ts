@@ -1,4 +1,6 @@
 import type { BackupContents } from '@muster/core/acceptance/backup-contents';
+import { trialArguments } from '@muster/core/interfaces/setup';
+import type { TrialRequest } from '@muster/core/interfaces/setup';
 import { messageOf } from '@muster/core/runtime/errors';
 import { escapeControls } from '@muster/core/text/printable';
 import type { DataOperationBody, RestoreStatusBody, UnitBody } from '@muster/protocol/bodies';
@@ -37,7 +39,7 @@ import type { Host } from './ssh-host.ts';
 interface RestoreWishes {
   readonly storage: ResticEnv;
   /** Null unless the restore is a trial. */
-  readonly trialProjects: readonly string[] | null;
+  readonly trial: TrialRequest | null;
 }
 
 type Restoration = Setup & RestoreWishes;
@@ -55,10 +57,10 @@ export async function restoreCluster(
   context: CommandContext,
   connected: readonly Host[],
   source: InstallationFiles,
-  { storage, trialProjects, ...options }: SetupOptions & RestoreWishes,
+  { storage, trial, ...options }: SetupOptions & RestoreWishes,
 ): Promise<void> {
   const prepared = await prepareSetup(context, connected, source, options);
-  const setup = { ...prepared, storage, trialProjects };
+  const setup = { ...prepared, storage, trial };
   const begun = await findBegunRestore(setup);
   if (begun === null && setup.first.member !== null) return reportFinishedRestore(setup);
 
@@ -74,7 +76,7 @@ export async function restoreCluster(
 
   warn(context, restoreWarnings(plan.contents, plan.snapshots));
   context.terminal.print(
-    trialProjects === null
+    trial === null
       ? 'The cluster is restored. Point your DNS records to the new hosts, and check "musterctl status".'
       : `The test restore runs: see "${musterctl} status". Its hosts have production's secrets, so delete them afterwards.`,
   );
@@ -86,10 +88,10 @@ async function restoreOnHosts(
   plan: RestorePlan,
   address: string,
 ): Promise<string> {
-  const { hosts, first, trialProjects, step } = setup;
+  const { hosts, first, trial, step } = setup;
   if (first.step === 'init')
     await first.host.change('restore', {
-      args: [address, ...trialArguments(trialProjects)],
+      args: [address, ...trialArguments(trial)],
       onLine: step(first.host, `restoring the cluster at ${address}`),
     });
 
@@ -105,11 +107,6 @@ async function restoreOnHosts(
   return musterctl;
 }
 
-function trialArguments(projects: readonly string[] | null): string[] {
-  if (projects === null) return [];
-  return ['--trial', ...projects.toSorted().map((name) => `--project=${name}`)];
-}
-
 async function readContents(host: Host): Promise<BackupContents | null> {
   const json = await host.read('backup-contents');
   return json === '' ? null : JSON.parse(json).contents;
@@ -117,32 +114,28 @@ async function readContents(host: Host): Promise<BackupContents | null> {
 
 /** Returns the contents of the backup that an earlier run has begun to restore, or null. */
 async function findBegunRestore(setup: Restoration): Promise<BackupContents | null> {
-  const { hosts, first, options, logins, trialProjects } = setup;
+  const { hosts, first, options, logins, trial } = setup;
   if (first.member === null && first.pending === null) {
-    if (trialProjects !== null && logins.has(options.name ?? ''))
+    if (trial !== null && logins.has(options.name ?? ''))
       refuse([`you have a login ${options.name} already: give the test restore another --name`]);
     return null;
   }
   const found = await Promise.all(hosts.map(({ host }) => readContents(host)));
   const contents = found.find((each) => each !== null);
   if (contents === undefined) return null;
-  const flags = trialArguments(contents.trialProjects).join(' ');
-  if (flags !== trialArguments(trialProjects).join(' '))
+  const { trialProjects: projects, trialAllow: allow } = contents;
+  const flags = trialArguments(projects && { projects, allow }).join(' ');
+  if (flags !== trialArguments(trial).join(' '))
     refuse([
       `these hosts have begun a restore ${flags === '' ? 'without --trial' : `with ${flags}`}: repeat that, or run "musterctl leave --force" on each to start over`,
     ]);
   return contents;
 }
 
-async function reportFinishedRestore({
-  context,
-  hosts,
-  first,
-  trialProjects,
-}: Restoration): Promise<void> {
+async function reportFinishedRestore({ context, hosts, first, trial }: Restoration): Promise<void> {
   const { restore } = await askServer<RestoreStatusBody>(first.host, 'accept', '--dry-run');
   const isTrial = restore?.isTrial === true;
-  const isSame = isTrial === (trialProjects !== null) && hosts.every(({ step }) => step === null);
+  const isSame = isTrial === (trial !== null) && hosts.every(({ step }) => step === null);
   if (restore?.hold !== 'over' || !isSame)
     refuse([
       `${first.shown} is in ${isTrial ? 'a test restore' : 'a cluster'} already: --restore needs hosts that are in none, and setup without it adds hosts`,
@@ -153,10 +146,10 @@ async function reportFinishedRestore({
 }
 
 async function fetchAndConfirm(setup: Restoration): Promise<RestorePlan> {
-  const { context, options, first, storage, trialProjects, step } = setup;
+  const { context, options, first, storage, trial, step } = setup;
   try {
     await first.host.change('fetch-backup', {
-      args: trialArguments(trialProjects),
+      args: trialArguments(trial),
       input: storage.text,
       onLine: step(first.host, `reading the latest backup in ${storage.location}`),
     });
@@ -165,7 +158,7 @@ async function fetchAndConfirm(setup: Restoration): Promise<RestorePlan> {
     assertNewMachineIds(setup, contents);
     const plan = await showPlan(setup, contents);
     const question =
-      trialProjects === null
+      trial === null
         ? 'Units run twice if the old servers still work. Are they gone for good?'
         : "Start the test restore with production's secrets?";
     await confirm(context.terminal, options, question);
@@ -219,7 +212,7 @@ async function logInToRestored(
   await saveLogin({ ...setup, dropsOtherServers: true });
   saveDestinations(setup, present);
   const login = selectedCluster(environment);
-  if (setup.trialProjects === null || before === null) return 'musterctl';
+  if (setup.trial === null || before === null) return 'musterctl';
   selectCluster(before, environment);
   return `musterctl --cluster ${login}`;
 }
@@ -229,7 +222,7 @@ async function resumeCluster(
   setup: Restoration,
   { contents, snapshots }: RestorePlan,
 ): Promise<void> {
-  const { context, first, storage, newPackages, trialProjects, step } = setup;
+  const { context, first, storage, newPackages, trial, step } = setup;
   const { host } = first;
   const run = (text: string, args: readonly string[], input = '') =>
     host.change('musterctl', { args, input, onLine: step(host, text) });
@@ -267,7 +260,7 @@ async function resumeCluster(
       failures,
       'the cluster runs, but the restore is unfinished: correct this, and run the same command again',
     );
-  if (contents.hasStorage && trialProjects === null)
+  if (contents.hasStorage && trial === null)
     await run('backing up the restored cluster', ['backup-storage', 'run']).catch(
       (error: unknown) =>
         warn(context, [`the restored cluster has no backup yet: ${messageOf(error)}`]),

@@ -20,8 +20,13 @@ use_storage() {
 # Without a limit, restic would try an unreachable storage for a quarter of an hour.
 read_storage() {
   local limit=$1
+  local -a scope=()
   shift
-  timeout "$limit" restic --no-lock --no-cache "$@"
+  # The rules of a test restore leave only this slice open.
+  if [[ -e /var/lib/muster/trial.json ]]; then
+    scope=(systemd-run --quiet --scope --slice=system-muster.slice)
+  fi
+  "${scope[@]}" timeout "$limit" restic --no-lock --no-cache "$@"
 }
 
 # Takes the options of `musterctl restore`.

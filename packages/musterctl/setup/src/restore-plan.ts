@@ -33,6 +33,11 @@ export function restorePlanLines(
     trialProjects === null
       ? `  Logins: ${listOf(logins)}`
       : `  The test restore starts: ${listOf(trialProjects)} (chosen with --project)`,
+    ...(trialProjects === null
+      ? []
+      : [
+          `  Outside addresses that it reaches: ${listOf(contents.trialAllow ?? [])} (chosen with --allow-outgoing)`,
+        ]),
   ]
     .map(escapeControls)
     .concat(rows.length === 0 ? [] : formatTable(['DATA OF', 'AGE', 'SIZE'], rows, false));

@@ -1,7 +1,7 @@
 import { isIpNetwork } from '@muster/core/options/networks';
 import type { PortClaim } from '@muster/core/options/ports';
 import { ports as musterPorts } from '@muster/host/config/membership';
-import { addressRules, nftBlock, tableScripts, withSet } from '../nftables/script.ts';
+import { addressRules, familyOf, nftBlock, tableScripts, withSet } from '../nftables/script.ts';
 import type { TablePair } from '../nftables/script.ts';
 
 export type Port = Pick<PortClaim, 'protocol' | 'port' | 'address'>;
@@ -66,8 +66,4 @@ function matchOf({ protocol, address }: Port): string {
   const ports = `meta l4proto ${protocol} th dport`;
   if (address === null || address === '0.0.0.0' || address === '::') return ports;
   return `${familyOf(address)} daddr ${address.replace(/%.*/, '')} ${ports}`;
-}
-
-function familyOf(address: string): string {
-  return address.includes(':') ? 'ip6' : 'ip';
 }

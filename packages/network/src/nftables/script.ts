@@ -35,6 +35,10 @@ export function addressRules(
   ];
 }
 
+export function familyOf(address: string): string {
+  return address.includes(':') ? 'ip6' : 'ip';
+}
+
 /** Returns no rule for an empty set, which nft would refuse. */
 export function withSet(match: string, elements: readonly string[], verdict: string): string[] {
   return elements.length === 0 ? [] : [`${match} { ${elements.join(', ')} } ${verdict}`.trim()];

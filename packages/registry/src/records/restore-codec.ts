@@ -26,6 +26,7 @@ export const { encodeWithoutNonce: encodeRestore, parse: parseRestore } = single
   ),
   hasNewKeys: field.trueOrAbsent,
   isTrial: field.trueOrAbsent,
+  allowOutgoing: field.optional(field.texts),
   hold: field.oneOf(restoreHoldStates),
   acceptedBy: field.optional(field.origin),
   late: field.optional(field.texts),

@@ -4,6 +4,7 @@ import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { NeededImage } from '@muster/core/quadlet/images';
 import { ImagePullError } from '@muster/core/runtime/errors';
+import { downloadSlice } from '@muster/core/recovery/restore';
 import { linkSignals } from '@muster/core/runtime/signals';
 import type { ManagerContext } from '../files/locations.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
@@ -107,7 +108,8 @@ function runArguments(service: string, image: ImageToPull, log: string): string[
   const optional = environment.map((line) => line.replace(/^(EnvironmentFile=)-?/, '$1-'));
   // Each further command would truncate the file again.
   const mode = commands.length === 0 ? 'truncate' : 'append';
-  const properties = ['Type=oneshot', `StandardError=${mode}:${log}`, ...optional, ...commands];
+  const own = ['Type=oneshot', `Slice=${downloadSlice}`, `StandardError=${mode}:${log}`];
+  const properties = [...own, ...optional, ...commands];
   const options = ['--quiet', '--collect', `--unit=${service}`, `--description=Pull of ${source}`];
   const pull = ['podman', ...globalArgs, 'image', 'pull', '--quiet', ...pullArgs, '--', source];
   return [...options, ...properties.map((property) => `--property=${property}`), ...pull];

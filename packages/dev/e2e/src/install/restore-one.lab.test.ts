@@ -115,7 +115,8 @@ test('a trial that is interrupted and repeated serves the named project, and lea
   const storedData = () =>
     sh('find cluster/project-* -printf "%p %T@\\n" | sort', storage.directory);
   const before = await storedData();
-  const trial = 'musterctl setup --yes m1 --restore restic.env --trial --project notes';
+  const trial =
+    'musterctl setup --yes m1 --restore restic.env --trial --project notes --allow-outgoing 192.0.2.0/24';
   const interrupted = await laptop.try(`exec ${trial}`, (line) =>
     line.includes('restoring the data'),
   );
@@ -124,7 +125,7 @@ test('a trial that is interrupted and repeated serves the named project, and lea
     stderr: expect.not.stringContaining('error:'),
   });
   await expect(laptop.sh('musterctl setup --yes m1 --restore restic.env')).rejects.toThrow(
-    'with --trial --project=notes',
+    'with --trial --project=notes --allow-outgoing=192.0.2.0/24',
   );
   const [, inTrial] =
     /The test restore runs: see "(.*-trial) status"/.exec(await laptop.sh(trial)) ?? [];
@@ -141,4 +142,41 @@ test('a trial that is interrupted and repeated serves the named project, and lea
   expect(await storedData()).toBe(before);
   expect(await lab.sh(1, 'nft list table ip calls')).toContain('counter packets 0 ');
   expect(await laptop.sh('musterctl servers')).toContain(address);
+});
+
+test('the trial reaches only the allowed address of another machine, also from a container and after a boot', async () => {
+  const [{ address: outside }, allowed] = [await lab.machine(2), '192.0.2.7'];
+  await lab.sh(
+    2,
+    `ip address add ${allowed}/32 dev eth0
+    systemd-run node -e 'http.createServer((_, res) => res.end("reached")).listen(7000)'`,
+  );
+  const get = (host: string) => `/bin/busybox wget -qO- http://${host}:7000`;
+  await untilText(() => lab.sh(2, `${get(outside)} || true`), 'reached');
+  const inUnit = 'musterctl run notes --';
+  const inContainer = 'podman run --rm --rootfs /srv/box';
+  await lab.sh(
+    1,
+    `ip route add ${allowed} via ${outside}; mkdir -p /srv/box/bin; cp /bin/busybox /srv/box/bin`,
+  );
+  for (const place of [inUnit, inContainer]) {
+    expect(await lab.sh(1, `! ${place} ${get(outside)} 2>&1`)).toContain('Connection refused');
+    expect(await lab.sh(1, `${place} ${get(allowed)}`)).toBe('reached');
+  }
+  expect(await lab.sh(1, `runuser -u _apt -- ${get(outside)}`)).toBe('reached');
+  await lab.sh(
+    1,
+    `printf '[Container]\\nImage=${outside}:7000/app' >/root/pulled.container
+    printf '[Service]\\nExecStart=sh -c "${get(outside)} >>/root/calls 2>&1; sleep inf"' >/root/caller.service
+    musterctl start --no-block /root/pulled.container /root/caller.service`,
+  );
+  // The listener is no registry, but its answer shows that the pull has reached it.
+  await untilText(() => lab.sh(1, 'musterctl status || true'), /HTTP response to HTTPS/);
+  await untilText(() => lab.sh(1, 'cat /root/calls; sync'), /refused/);
+
+  await lab.kill(1);
+  await lab.boot(1);
+  await untilText(() => lab.sh(1, 'cat /root/calls'), /^.*refused\n.*refused$/);
+  await lab.sh(1, 'musterctl leave --force --yes');
+  expect(await lab.sh(1, get(outside))).toBe('reached');
 });

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import type { RecoverRequest, RestoreRequest } from '@muster/core/interfaces/setup';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { collectRepeatedOption } from '@muster/cli-base/args/option-values';
-import { addTrialOptions, trialProjects } from '@muster/cli-base/args/trial-options';
+import { addTrialOptions, trialRequestOf } from '@muster/cli-base/args/trial-options';
 import type { TrialOptions } from '@muster/cli-base/args/trial-options';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { spawnMusterdSetup } from '@muster/cli-base/connection/run-setup';
@@ -57,13 +57,13 @@ export function defineRestoreVerb(verb: Command, context: CommandContext): void 
 }
 
 function trialOf(options: Options): Pick<RestoreRequest, 'trial'> {
-  const projects = trialProjects(options);
-  if (projects === null) return {};
+  const trial = trialRequestOf(options);
+  if (trial === null) return {};
   if (options.force || options.newKeys || options.revoke)
     throw new UsageError(
       'a test restore has its own keys and leaves production alone, so it takes no --force, --new-keys or --revoke',
     );
-  return { trial: { projects } };
+  return { trial };
 }
 
 export function defineRecoverVerb(verb: Command, context: CommandContext): void {

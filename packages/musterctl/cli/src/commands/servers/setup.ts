@@ -7,7 +7,7 @@ import { policySettings } from '@muster/core/model/cluster-settings';
 import { tunnelPackages } from '@muster/core/model/encryption';
 import { messageOf } from '@muster/core/runtime/errors';
 import { exitStatus, ExitStatusError, UsageError } from '@muster/cli-base/args/errors';
-import { addTrialOptions, trialProjects } from '@muster/cli-base/args/trial-options';
+import { addTrialOptions, trialRequestOf } from '@muster/cli-base/args/trial-options';
 import type { TrialOptions } from '@muster/cli-base/args/trial-options';
 import { readResticEnv } from '@muster/setup/read-restic-env';
 import type { CommandContext } from '@muster/cli-base/connection/context';
@@ -75,7 +75,7 @@ async function runSetup(
   }
   const { tunnel: _tunnel, ...options } = verb.optsWithGlobals<Options>();
   const settings = await readWantedSettings(options);
-  const trial = trialProjects(options);
+  const trial = trialRequestOf(options);
   const storage = options.restore === undefined ? null : await readResticEnv(options.restore);
   if (trial !== null && storage === null) throw new UsageError('--trial needs --restore');
   const needed = [
@@ -97,7 +97,7 @@ async function runSetup(
     const source = own || (await givenPackage(options.package ?? '', first));
     const wishes = { ...options, install, settings };
     if (storage === null) await setUpHosts(context, hosts, source, wishes);
-    else await restoreCluster(context, hosts, source, { ...wishes, storage, trialProjects: trial });
+    else await restoreCluster(context, hosts, source, { ...wishes, storage, trial });
   } finally {
     context.terminal.progress(null);
     for (const host of hosts) host.close();
