@@ -35,7 +35,8 @@ export function trialScripts(
     'ct direction reply accept',
     'oif lo accept',
     'oifname "podman*" accept',
-    'meta l4proto { icmp, ipv6-icmp } accept',
+    // A minimal system has no /etc/protocols, without which nft lacks the name of ICMPv6.
+    'meta l4proto { icmp, 58 } accept',
     'meta l4proto { tcp, udp } th dport 53 accept',
     // These are the ports of DHCP, NTP and DHCPv6.
     'udp dport { 67, 123, 547 } accept',

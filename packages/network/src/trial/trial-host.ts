@@ -22,8 +22,9 @@ export function openTrialHost(): TrialHost {
   });
   const prepareScripts = async (policy: TrialPolicy) => {
     await runOrThrow('systemctl', 'start', ...exemptSlices);
-    const [, uid, gid] =
-      /^_apt:.*?:(\d+):(\d+):/m.exec(await readFile('/etc/passwd', 'utf8')) ?? [];
+    const accounts = (await readFile('/etc/passwd', 'utf8')).split('\n');
+    const [, , uid, gid] =
+      accounts.map((line) => line.split(':')).find(([name]) => name === '_apt') ?? [];
     const apt = uid && gid ? { uid, gid } : null;
     return trialScripts(policy, { cgroupPrefix: cgroupPrefix(), apt });
   };
