@@ -149,12 +149,13 @@ test('the trial reaches only the allowed address of another machine, also from a
   await lab.sh(
     2,
     `ip address add ${allowed}/32 dev eth0
-    systemd-run node -e 'http.createServer((_, res) => res.end("reached")).listen(7000)'`,
+    systemd-run node -e 'http.createServer((_, res) => res.end("reached")).listen(7000)
+      .on("clientError", (_, socket) => fs.writeFile("/run/got-tls", "yes", () => socket.destroy()))'`,
   );
   const get = (host: string) => `/bin/busybox wget -qO- http://${host}:7000`;
   await untilText(() => lab.sh(2, `${get(outside)} || true`), 'reached');
   const inUnit = 'musterctl run notes --';
-  const inContainer = 'podman run --rm --rootfs /srv/box';
+  const inContainer = 'podman run --rm --cgroups=disabled --rootfs /srv/box';
   await lab.sh(
     1,
     `ip route add ${allowed} via ${outside}; mkdir -p /srv/box/bin; cp /bin/busybox /srv/box/bin`,
@@ -170,9 +171,9 @@ test('the trial reaches only the allowed address of another machine, also from a
     printf '[Service]\\nExecStart=sh -c "${get(outside)} >>/root/calls 2>&1; sleep inf"' >/root/caller.service
     musterctl start --no-block /root/pulled.container /root/caller.service`,
   );
-  // The listener is no registry, but its answer shows that the pull has reached it.
-  await untilText(() => lab.sh(1, 'musterctl status || true'), /HTTP response to HTTPS/);
-  await untilText(() => lab.sh(1, 'cat /root/calls; sync'), /refused/);
+  // The listener is no registry, but it notes the handshake of the pull.
+  await untilText(() => lab.sh(2, 'cat /run/got-tls || true'), 'yes');
+  await untilText(() => lab.sh(1, 'sync; cat /root/calls || true'), /refused/);
 
   await lab.kill(1);
   await lab.boot(1);
