@@ -11,8 +11,11 @@ export function renderFirewall(snapshot: ClusterSnapshot): FirewallBody {
   const families = [...Map.groupBy(placeable, ({ name }) => templateOrName(name))];
   const rows = families.map(([unit, members]) => {
     const all = members.map(({ name, hash }) => firewallPortsOf(name, files.get(hash)));
-    const closed = all.flatMap((each) => [each.hasAutoPort ? 'auto' : [], each.closed.map(word)]);
-    const open = all.flatMap((each) => [...each.open.map(word), ...each.unknown]);
+    const closed = all.flatMap((each) => [
+      each.hasAutoPort ? 'auto' : [],
+      each.closed.map(portWord),
+    ]);
+    const open = all.flatMap((each) => [...each.open.map(portWord), ...each.unknown]);
     return { unit, closed: [...new Set(closed.flat())], open: [...new Set(open)] };
   });
   return {
@@ -34,19 +37,8 @@ export function renderFirewall(snapshot: ClusterSnapshot): FirewallBody {
   };
 }
 
-function word({ port, protocol }: PortClaim): string {
+export function portWord({ port, protocol }: PortClaim): string {
   return protocol === 'tcp' ? `${port}` : `${port}/${protocol}`;
-}
-
-/** Returns a function that warns of a unit's ports that outsiders reach, although nobody chose so. */
-export function openPortWarner({ firewall }: ClusterSnapshot) {
-  return (unit: string, text: string | undefined): string[] => {
-    if (firewall?.isOn !== true) return [];
-    const { unknown } = firewallPortsOf(unit, text);
-    return unknown.map(
-      (line) => `the firewall leaves ${line} open: name the machine's port, as in 8080:80`,
-    );
-  };
 }
 
 /** Returns why a machine cannot follow `cluster set firewall=`, or null if nothing is known. */

@@ -42,6 +42,7 @@ import {
   findUnwritableDisks,
   findUnsupportedMachines,
 } from './machine-problems.ts';
+import { findExposedDatabases } from './port-problems.ts';
 import { findUnreachableApis } from './reachability-problems.ts';
 import { findSilentEtcd } from './majority-problems.ts';
 import { projectUsingCredential } from './credential-project.ts';
@@ -242,6 +243,7 @@ const finders: Readonly<Record<ClusterProblemCode, ProblemFinder>> = {
   'maintenance-waits': findStuckEtcdMaintenance,
   'unit-overridden': findOverridingDropIns,
   'disk-image-mismatch': findMismatchedDiskImages,
+  'database-exposed': findExposedDatabases,
   'volume-not-kept': findUnkeptVolumes,
   'images-differ': findDifferingImages,
   'podman-too-old': findUnsupportedKeys,

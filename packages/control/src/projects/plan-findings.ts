@@ -1,4 +1,5 @@
 import type { PlannedUnitChangeBody } from '@muster/protocol/bodies';
+import { openPortHarms } from '../firewall/open-ports.ts';
 import { splitDataHarms } from '../units/data-harms.ts';
 import { describeHarm, harmRefusals } from '../units/harms.ts';
 import type { Harm } from '../units/harms.ts';
@@ -42,6 +43,14 @@ const checks: readonly PlanCheck[] = [
     isHarmful: true,
     find: ({ snapshot, next, wanted }) =>
       splitDataHarms(snapshot, { units: next.units, files: wanted.files }),
+  },
+  {
+    isHarmful: true,
+    find: ({ snapshot, due, wanted }) =>
+      openPortHarms(
+        snapshot,
+        due.map(({ name, hash }) => ({ name, text: wanted.files.get(hash) ?? '' })),
+      ),
   },
   { isHarmful: false, find: findDataWarnings },
   { isHarmful: false, find: findPlacementWarnings },

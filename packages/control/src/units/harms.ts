@@ -10,12 +10,14 @@ export interface Harm {
   readonly message: string;
   /** The line with which the file accepts it. Null if only the remedy makes sense. */
   readonly consent: string | null;
+  /** Where the consent belongs, unless that is `[X-Fleet]`. */
+  readonly place?: string;
   /** The same has been deployed before. It then only warns, so that it blocks no urgent fix. */
   readonly isDeployed?: boolean;
 }
 
-export function describeHarm({ message, consent }: Harm): string {
-  return consent === null ? message : `${message}. To accept that, add ${consent} to [X-Fleet]`;
+export function describeHarm({ message, consent, place = '[X-Fleet]' }: Harm): string {
+  return consent === null ? message : `${message}. To accept that, add ${consent} to ${place}`;
 }
 
 export function harmRefusals(harms: readonly Harm[]): string[] {

@@ -86,6 +86,7 @@ export const clusterProblemCodes = [
   'maintenance-waits',
   'unit-overridden',
   'disk-image-mismatch',
+  'database-exposed',
   'volume-not-kept',
   'images-differ',
   'podman-too-old',

@@ -190,6 +190,52 @@ describe('a VOLUME without a mount', () => {
   });
 });
 
+describe('ports that outsiders would reach', () => {
+  const redis = (fleet: string): Units[number] =>
+    unit('db', 'PublishPort=6379:6379\n[X-Compose]\nService=db', fleet);
+  const turnFirewallOn = () =>
+    cluster.machine(1).registry.units.policy.writeFirewall({ isOn: true, allow: [], origin }, 0);
+  const origin = { by: 'test', at: 0 };
+  const exposed = async () => (await problems()).filter(({ code }) => code === 'database-exposed');
+  beforeEach(() => begin('5.4.2'));
+
+  test("a Compose file's new database needs the firewall, or has to be public", async () => {
+    for (const fleet of ['', 'PublicPorts='])
+      expect(await refusals('shop', redis(fleet))).toEqual([has('"PublicPorts: 6379"')]);
+    expect(await refusals('shop', redis('PublicPorts=\nPublicPorts=6379'))).toEqual([]);
+    await turnFirewallOn();
+    await cluster.apply({ units: [redis('')] });
+    expect(await exposed()).toEqual([]);
+  });
+
+  test('a database that 0.7.0 has opened is a problem until its file decides', async () => {
+    await cluster.apply({ units: [redis('PublicPorts=6379')] });
+    expect(await exposed()).toMatchObject([{ title: has('Redis of db.service is open') }]);
+    await cluster.apply({ units: [redis('PublicPorts=')] });
+    expect(await exposed()).toMatchObject([{ remedy: has('firewall=on') }]);
+    await turnFirewallOn();
+    expect(await exposed()).toEqual([]);
+    for (const [fleet, count] of [
+      ['', 1],
+      ['PublicPorts=', 0],
+    ] as const) {
+      await cluster.apply({ units: [redis(`${fleet}\nPublicPorts=6379`)] });
+      expect(await exposed()).toHaveLength(count);
+    }
+  });
+
+  test('with the firewall, a new random port needs an address', async () => {
+    await cluster.apply({ units: [unit('old', 'PublishPort=80')] });
+    await turnFirewallOn();
+    await cluster.apply({ units: [unit('old', 'PublishPort=80\nUser=1')] });
+    const refusal = 'the firewall cannot close PublishPort=80';
+    expect(await refusals('two', unit('new', 'PublishPort=80'))).toEqual([has(refusal)]);
+    await expect(cluster.byHand(unit('new', 'PublishPort=80'))).rejects.toThrow(refusal);
+    for (const address of ['0.0.0.0', '127.0.0.1'])
+      expect(await refusals('two', unit('new', `PublishPort=${address}::80`))).toEqual([]);
+  });
+});
+
 describe('status reports', () => {
   const running = (imageId: string, ...unkeptVolumes: string[]) => {
     return { image: 'web:1', imageId, unkeptVolumes };

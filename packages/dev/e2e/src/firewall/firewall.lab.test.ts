@@ -87,6 +87,31 @@ test('turning it on lists the ports, and then closes them to outsiders only', as
   ).toBe('page');
 });
 
+test("a Compose file's database is for the cluster only, until the file says otherwise", async () => {
+  const apply = async (more: string): Promise<void> => {
+    const redis = `image: localhost/box, init: true, ports: ['6379:6379'], x-muster: { MachineMetadata: muster-role=server, MinReadySec: 0, ${more} }`;
+    await putFiles(lab, 1, {
+      '/root/chat/compose.yaml': `name: chat\nservices: { redis: { pull_policy: never, command: '${httpd('6379').replace('/root/www', '/')}', ${redis} } }`,
+    });
+    await admin('apply --yes /root/chat');
+  };
+  const { address } = cluster.at(1);
+  const isOpen = async () => `${(await portsOpenToOutsider(lab, address, [6379])).length > 0}`;
+  const container = () => lab.sh(1, 'podman ps -qf name=chat-redis');
+  await apply('');
+  await untilText(() => fromWorker(address, 6379), 'page');
+  const fromUnit = `podman exec systemd-box /bin/busybox wget -T 20 -qO- http://${address}:6379/`;
+  expect(await lab.sh(1, fromUnit)).toBe('page');
+  expect(await isOpen()).toBe('false');
+
+  const before = await container();
+  await apply('PublicPorts: 6379');
+  await untilText(isOpen, 'true');
+  expect(await container()).toBe(before);
+  expect(await admin('status')).not.toContain('Redis');
+  await admin('destroy --yes --project chat');
+});
+
 test("firewall-etcd= opens and closes etcd's port", async () => {
   expect(await admin('cluster set firewall-etcd=open')).toContain('firewall=on firewall-etcd=open');
   expect(await portsOpenToOutsider(lab, cluster.at(1).address, [7451])).toEqual([7451]);

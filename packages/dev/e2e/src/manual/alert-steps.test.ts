@@ -340,6 +340,10 @@ const problemCases: Readonly<Record<string, Change>> = {
   'backup-storage-failing': stored({ backupStorage: { location: 's3', origin: {} } }),
   'maintenance-waits': server({ due: { work: 'restart', problem: 'no room' } }),
   'disk-image-mismatch': machine({ diskImages: [{ path: '/var/lib/db', bytes: 2 ** 30 }] }),
+  'database-exposed': all(
+    file('redis', '[Container]\nImage=app:1\nPublishPort=6379:6379\n[X-Compose]\nService=db\n'),
+    record('units', web, { name: web, hash: 'redis', desiredState: 'launched' }),
+  ),
   'volume-not-kept': container(web, 'a', ['/data']),
   'images-differ': all(container(web, 'a'), container(db, 'b')),
   'podman-too-old': all(

@@ -79,9 +79,13 @@ test('written units replace the Compose file, change nothing, and are not overwr
   expect(JSON.parse(out)).toMatchObject({ project: 'app', hasChanges: false });
 });
 
-test('a new project asks before it publishes a database', async () => {
-  put({ 'compose.yaml': `name: app\n${services("ports: ['5432:5432']")}` });
-  const shown = await cli().onTerminal('musterctl', ['apply', 'My_App'], {}, 'n\n');
-  expect(shown).toMatch(/PostgreSQL.*'127.0.0.1:5432:5432'.*to everyone\?.*nothing was changed/s);
+test('without the firewall, --yes publishes a database only if the file says so', async () => {
+  const ports = "ports: ['80:80', '5432:5432']";
+  put({ 'compose.yaml': `name: app\n${services(ports)}` });
+  expect(await apply()).toMatchObject({
+    status: 1,
+    err: expect.stringMatching(/anyone could reach PostgreSQL.*"PublicPorts: 80 5432"/),
+  });
+  put({ 'compose.yaml': `name: app\n${services(`${ports}, x-muster: { PublicPorts: 80 5432 }`)}` });
   expect(await apply()).toMatchObject({ status: 0 });
 });

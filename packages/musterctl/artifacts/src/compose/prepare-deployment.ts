@@ -68,14 +68,12 @@ export async function prepareComposeDeployment(
       terminal.printError(escapeControls(`Wrote ${path}`));
   const files = [...translation.files.values()];
   const secrets = files.flatMap((unit) => [...unit.secrets]);
-  const open = target === undefined ? files.flatMap((unit) => unit.openDatabases) : [];
   return {
     ...reading.selected,
     units: reading.selected.units.map((unit) => images.pinned(unit)),
     secrets: new Map(secrets.map(([name, value]) => [prefix + name, value])),
     composeVariables: [...translation.project.variableNames],
     origin: composeSourceLocator(translation, options.origin, built.folders),
-    ...(open.length > 0 && { question: `${open.join('\n')}\nPublish that to everyone?` }),
   };
 }
 

@@ -35,8 +35,6 @@ export interface DesiredProject {
   readonly unitsWithBuildKeys?: () => Promise<NonNullable<ProjectApplyRequest['units']>>;
   /** The paths on the disk or in the commit from which the bundles come. */
   readonly sourcePaths?: readonly string[];
-  /** A question to ask on a terminal before the usual one. */
-  readonly question?: string;
   /** The secrets of a Compose project. Each name stands for one value for good. */
   readonly secrets?: ReadonlyMap<string, Uint8Array>;
 }

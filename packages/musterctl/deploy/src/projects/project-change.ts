@@ -83,7 +83,7 @@ function withCommit({ build, ...change }: DesiredProject, commit: Commit): Desir
 type ProjectBuilds = Pick<BuildRequest, 'settings' | 'images' | 'layers'>;
 
 type Deployment = SelectedDeployment &
-  Pick<DesiredProject, 'secrets' | 'question'> &
+  Pick<DesiredProject, 'secrets'> &
   Pick<FileSourceOptions, 'origin' | 'builtImages'> & {
     readonly build?: ProjectBuilds;
     /** The folders of the Dockerfiles that `Image=build:` names. */
@@ -267,7 +267,7 @@ async function bindProject(
   files: FileSourceOptions,
   build: ProjectBuild | null,
 ): Promise<DesiredProject> {
-  const { project, units, environment, builtImages, secrets, question } = directory;
+  const { project, units, environment, builtImages, secrets } = directory;
   const binder = build?.newBinder() ?? new XFilesDigestWriter(files);
   const bound: DirectoryUnit[] = [];
   for (const unit of units) bound.push(await binder.unit(unit));
@@ -298,7 +298,6 @@ async function bindProject(
     ),
     ...(bundles.size > 0 && { bundles }),
     ...(secrets && { secrets }),
-    ...(question !== undefined && { question }),
   };
 }
 

@@ -2,6 +2,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as fc from 'fast-check';
+import { firewallPortsOf } from '@muster/core/options/public-ports';
+import { needsRestart } from '@muster/core/unit-file/compare';
 import { optionValues, parseUnitFile } from '@muster/core/unit-file/parser';
 import { diskFileReader } from '../directory/disk-tree.ts';
 import { formatProblem } from '../directory/problems.ts';
@@ -124,6 +126,7 @@ test.each([
   ['user: &a [*a]', 'an anchor contains itself'],
   ['command: a && b', 'no shell runs this command'],
   ['env_file: a.env', 'a.env does not exist'],
+  ["ports: ['0.0.0.0::6379']", 'reach Redis at a random port'],
   ['ports: [70000:80]', 'is no port'],
   ['volumes: [data:/data]', 'data is not defined'],
   ['volumes: [./full:/data]', './full is writable and has files'],
@@ -202,10 +205,43 @@ test('a route replaces the port, and only a service without data gets blue-green
   expect(withData.warnings).toEqual([expect.stringContaining('restart it in place')]);
 });
 
-test('a build warns of .env in its context, and sync refuses it', () => {
+describe('the ports of databases', () => {
+  const publicPorts = (text: string): string =>
+    firewallPortsOf('p-web.service', text)
+      .open.map(({ port }) => port)
+      .join(' ');
+  const after = (stored: string, ...lines: string[]): string =>
+    read(web(...lines), {}, { deployed: new Map([['p-web.service', parseUnitFile(stored)]]) }).web;
+
+  test.each([
+    ['web:1', 'ports: [80:80, 15432:5432, 11211:11211/udp]', '80'],
+    ['web:1', 'ports: [5432:80]', '5432'],
+    ['redis:8', 'ports: [7000:7000]', ''],
+    ['registry.test:5000/a/mariadb:11@sha256:00', 'ports: [7000:7000]', ''],
+    ['mongo-express', 'ports: [8081:8081]', '8081'],
+    ['postgres', 'ports: [5432:5432], x-muster: { PublicPorts: 5432 }', '5432'],
+  ])('%s with %s has the public ports %j', (image, lines, ports) => {
+    const found = read(`services: { web: { image: '${image}', ${lines} } }`);
+    expect([found.problems, publicPorts(found.web)]).toEqual([[], ports]);
+  });
+
+  test('one that 0.7.0 has opened stays open until the file decides, without a restart', () => {
+    const ports = 'ports: [5432:5432]';
+    const stored = read(web('ports: [5432:80]')).web.replace('5432:80', '5432:5432');
+    expect(after(stored, ports)).toBe(stored);
+    expect(publicPorts(after(stored, "ports: ['0.0.0.0:5432:5432', 6379:6379]"))).toBe('5432');
+
+    for (const choice of ['', '5432']) {
+      const decided = after(stored, ports, `x-muster: { PublicPorts: '${choice}' }`);
+      expect(publicPorts(decided)).toBe(choice);
+      expect(needsRestart(parseUnitFile(stored), parseUnitFile(decided))).toBe(false);
+      expect(publicPorts(after(decided, ports))).toBe('');
+    }
+  });
+});
+
+test('sync refuses a build', () => {
   const text = web('build: .');
-  expect(read(text, { Dockerfile: '', '.env': '' }).warnings.join()).toContain('.dockerignore');
-  expect(read(text, { '.dockerignore': '.env\n' }).warnings).toEqual([]);
   expect(read(text, {}, { buildMode: 'refuse' }).problems.join()).toContain('sync builds nothing');
 });
 

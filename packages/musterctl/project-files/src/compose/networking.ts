@@ -1,4 +1,7 @@
+import { databaseBehind, hasChosenPublicPorts } from '@muster/core/options/database-ports';
+import { firewallPortsOf } from '@muster/core/options/public-ports';
 import { localDataMounts } from '@muster/core/options/sticky';
+import { serializeUnitFile } from '@muster/core/unit-file/parser';
 import type { ComposeProject } from './load-project.ts';
 import { replicaCount } from './replicas.ts';
 import { UnitBuilder } from './unit-builder.ts';
@@ -134,40 +137,38 @@ function publishPort(unit: UnitBuilder, port: ReturnType<typeof parsePort>): voi
   const { item, address, published, target, spelling } = port;
   if (published && replicaCount(unit.definition) > 1)
     refuse(item, `replicas cannot share port ${published}: give them a Route in x-muster instead`);
+  const database = wasPublicDatabase(unit, port) ? undefined : databaseBehind(unit, spelling);
   // The firewall cannot close a port that podman chooses.
-  if (!published && !address && unit.hasNewDefaults)
+  if (!published && !address && (unit.hasNewDefaults || database))
     return unit.add(item, 'Container', { PublishPort: `127.0.0.1::${target}` });
   unit.add(item, 'Container', { PublishPort: spelling });
-  if (/^(?:127\.|\[::1\])/.test(address)) return;
-  if (published) unit.addDefault(item, 'PublicPorts', published);
-  const which = published ? `port ${published}` : `a random port for ${target}`;
-  const unless =
-    published && unit.get('x-muster', 'PublicPorts') ? ' unless the firewall closes it' : '';
-  const database = databasesByPort.get(target);
-  const isOpenDatabase = database && !unless && /^(?:|0\.0\.0\.0|\[::\])$/.test(address);
-  const remedy = isOpenDatabase ? `. To close it, write '127.0.0.1:${published}:${target}'` : '';
-  if (isOpenDatabase)
-    unit.openDatabases.push(`${unit.name} publishes ${database} at ${which}${remedy}.`);
+  if (/^(?:127\.|\[::1\])/.test(address) || (published && unit.get('x-muster', 'PublicPorts')))
+    return;
+  if (database && !published)
+    refuse(item, `anyone could reach ${database} at a random port: name the machine's port`);
+  if (published && !database) unit.add(item, 'X-Fleet', { PublicPorts: published });
+  const which = `${published ? `port ${published}` : `a random port for ${target}`} of ${unit.name}`;
   unit.project.findings.warn(
     item,
-    `${which} of ${unit.name} is public${unless}; the project's other services do not need this line${remedy}`,
+    database
+      ? `${which} is for the cluster only, because it leads to ${database}: PublicPorts in x-muster lists the ports for outsiders`
+      : `${which} is public; the project's other services do not need this line`,
   );
 }
 
-const databasesByPort = new Map([
-  ['1433', 'SQL Server'],
-  ['1521', 'Oracle'],
-  ['2379', 'etcd'],
-  ['3306', 'MySQL'],
-  ['5432', 'PostgreSQL'],
-  ['5984', 'CouchDB'],
-  ['6379', 'Redis'],
-  ['7687', 'Neo4j'],
-  ['9042', 'Cassandra'],
-  ['9200', 'Elasticsearch'],
-  ['11211', 'Memcached'],
-  ['27017', 'MongoDB'],
-]);
+/** A database that was deployed with an open port may have clients, so it stays open until the file decides. */
+function wasPublicDatabase(unit: UnitBuilder, port: ReturnType<typeof parsePort>): boolean {
+  const { deployed } = unit;
+  if (deployed === undefined) return false;
+  const { open, unknown } = firewallPortsOf(`${unit.name}.service`, serializeUnitFile(deployed));
+  const unasked = hasChosenPublicPorts(deployed) ? [] : open.map(({ option }) => option);
+  // Another address or port in the container is still the same port for the clients.
+  const isSame = (line: string): boolean =>
+    port.published
+      ? line.split(/[=:]/).at(-2) === port.published.replace('/udp', '')
+      : line === `PublishPort=${port.spelling}`;
+  return [...unasked, ...unknown].some((line) => isSame(line) && databaseBehind(deployed, line));
+}
 
 /** @returns the port of the container that gets the requests */
 function addRoutes(unit: UnitBuilder, published: readonly string[]): string | undefined {

@@ -109,6 +109,8 @@ function addFleetOptions(unit: UnitBuilder, value: ComposeValue): void {
     if (name === 'Route') return;
     if (name === 'RegistryAuth')
       return unit.addFlag(values, 'authfile', `/run/credstore/${nameOf(values)}`);
+    // `hasChosenPublicPorts` reads the empty line.
+    if (name === 'PublicPorts') unit.add(values, 'X-Fleet', { PublicPorts: '' });
     for (const item of itemsOf(values)) unit.add(item, 'X-Fleet', { [name]: textOf(item) });
   });
 }

@@ -11,8 +11,6 @@ import type { ComposeValue } from './values.ts';
 export class UnitBuilder {
   readonly options: OptionWithLocation[] = [];
   readonly secrets = new Map<string, Uint8Array>();
-  /** Sentences about the well-known database ports that the service publishes to everyone. */
-  readonly openDatabases: string[] = [];
   readonly project: ComposeProject;
   /** The name in the Compose file. */
   readonly name: string;
