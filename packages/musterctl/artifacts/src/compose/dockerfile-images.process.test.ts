@@ -66,6 +66,7 @@ test('only apply builds, once for all units, and only if the context has changed
   expect(builds()).toEqual([expect.stringContaining('--platform=linux/arm64')]);
 
   put({ ...application, 'log/today': 'text', '.git/FETCH_HEAD': 'abc' }, 'clone');
+  execFileSync('git', ['init', '-q'], { cwd: `${cli().dir}/clone` });
   expect(await plan('clone')).toMatchObject({ status: 0 });
 
   put({ 'units/muster.yaml': 'project: app\nunits: { app-web@: 3 }\n' });
