@@ -1,4 +1,4 @@
-import { exposedDatabasePorts } from '../firewall/open-ports.ts';
+import { exposedDatabasePorts } from '../units/port-harms.ts';
 import type { ProblemFinder } from './finder.ts';
 
 export const findExposedDatabases: ProblemFinder = ({ snapshot }) =>

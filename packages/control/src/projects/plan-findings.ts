@@ -1,5 +1,5 @@
 import type { PlannedUnitChangeBody } from '@muster/protocol/bodies';
-import { openPortHarms } from '../firewall/open-ports.ts';
+import { openPortHarms } from '../units/port-harms.ts';
 import { splitDataHarms } from '../units/data-harms.ts';
 import { describeHarm, harmRefusals } from '../units/harms.ts';
 import type { Harm } from '../units/harms.ts';

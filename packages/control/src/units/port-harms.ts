@@ -3,8 +3,8 @@ import { databaseBehind, hasChosenPublicPorts } from '@muster/core/options/datab
 import { firewallPortsOf } from '@muster/core/options/public-ports';
 import { tryParseUnitFile } from '@muster/core/unit-file/parser';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
-import type { Harm } from '../units/harms.ts';
-import { portWord } from './render-firewall.ts';
+import type { Harm } from './harms.ts';
+import { portWord } from '../firewall/render-firewall.ts';
 
 interface NamedFile {
   readonly name: string;
