@@ -11,7 +11,7 @@ import { parseUnitName, templateOf, templateOrName } from '@muster/core/unit-fil
 import { dataLocationOf, isPathAmong, isUsedByOther, leftDataHarms } from '../units/data-harms.ts';
 import type { Harm } from '../units/harms.ts';
 import { pinnedMachineName } from '../render/left-data.ts';
-import { lostDirectiveHarms } from '../routes/route-warnings.ts';
+import { lostDirectiveHarms } from '../units/route-harms.ts';
 import { routeCheckInputOfRevision } from '../routes/routing-change.ts';
 import type { RevisionDraft } from './draft.ts';
 import { unappliedQuadletChanges } from './restart-effects.ts';

@@ -1,13 +1,11 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { Route } from '@muster/core/model/route';
 import { routeKey } from '@muster/core/routes/backends';
-import { certificateFinder, hostCredentialName } from '@muster/core/routes/proxy-credentials';
+import { certificateFinder } from '@muster/core/routes/proxy-credentials';
 import { findProxyUnit } from '@muster/core/routes/proxy-unit';
 import { shortList } from '@muster/core/text/first-few';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { isSurgeName } from '@muster/core/unit-file/surge-name';
-import { parseUnitName } from '@muster/core/unit-file/unit-name';
-import type { Harm } from '../units/harms.ts';
 import { replacedUnitNames } from './decide-claim.ts';
 import type { RouteCheckInput, PendingUnitWrite } from './routing-change.ts';
 
@@ -89,51 +87,6 @@ export function lostRouteWarnings(
   return new Map(before.map((unit) => [unit.name, warningsOf(unit)]));
 }
 
-/**
- * Finds the routes that would serve a unit under a host without directives, although its earlier
- * host has some. Directives are secret, so any of them may be a password or an access list.
- */
-export function lostDirectiveHarms(snapshot: ClusterSnapshot, change: RouteCheckInput): Harm[] {
-  const isGuarded = ({ host }: Route): boolean => hasDirectives(snapshot, host);
-  const serves = ({ redirectTo }: Route): boolean => redirectTo === undefined;
-  const storedRoutes = (name: string): Route[] => {
-    const { routing } = unitFactsIn(snapshot, name, snapshot.units.get(name)?.hash ?? '');
-    return (routing.routes ?? []).filter(serves);
-  };
-  const before = [...replacedUnitNames(change)].flatMap(storedRoutes);
-  const kept = new Set(
-    change.units.flatMap(routesOf).filter(serves).filter(isGuarded).map(routeKey),
-  );
-  const lost = before.filter((route) => isGuarded(route) && !kept.has(routeKey(route)));
-  const known = new Set(before.map(routeKey));
-
-  return change.units.flatMap((unit) => {
-    const own = storedRoutes(unit.name);
-    // A new unit may be the renamed owner of any lost route. A unit that is open already may add hosts.
-    const earlier =
-      own.length === 0 || !own.every(isGuarded)
-        ? lost.find((route) => own.length === 0 || hostsOf(own).includes(route.host))
-        : own[0];
-    if (earlier === undefined || parseUnitName(unit.name).isTemplate) return [];
-    const open = routesOf(unit)
-      .filter((route) => serves(route) && !isGuarded(route) && !known.has(routeKey(route)))
-      .find((route) => !decidesAccess(route, earlier));
-    if (open === undefined) return [];
-    const [old, wanted] = [earlier, open].map(({ host }) => hostCredentialName('directives', host));
-    return {
-      unit: unit.name,
-      message: `${old} does not apply to ${open.host}, so a password or access list in it would not either: set the secret ${wanted} first`,
-      consent: open.allow === undefined ? 'RouteAllow=0.0.0.0/0 ::/0' : null,
-    };
-  });
-}
-
-/** Whether a route admits everyone on purpose, or has a new rule in place of the directives. */
-function decidesAccess(route: Route, earlier: Route): boolean {
-  const isPublic = route.allow?.some((list) => list.split(' ').includes('0.0.0.0/0')) === true;
-  return isPublic || (['auth', 'allow'] as const).some((rule) => route[rule] && !earlier[rule]);
-}
-
 /** @param served - the routes after the change, by `routeKey` */
 function lostRuleWarnings(
   before: readonly Route[],
@@ -151,11 +104,11 @@ function lostRuleWarnings(
   });
 }
 
-function routesOf({ facts }: PendingUnitWrite): readonly Route[] {
+export function routesOf({ facts }: PendingUnitWrite): readonly Route[] {
   return facts.routing.routes ?? [];
 }
 
-function hostsOf(routes: readonly Route[]): string[] {
+export function hostsOf(routes: readonly Route[]): string[] {
   return [...new Set(routes.map(({ host }) => host))];
 }
 
@@ -170,8 +123,4 @@ function hostsWithOwners(units: readonly PendingUnitWrite[]): string[] {
     ),
   );
   return [...new Set(named)].sort();
-}
-
-function hasDirectives({ credentials }: ClusterSnapshot, host: string): boolean {
-  return credentials.has(hostCredentialName('directives', host));
 }
