@@ -133,13 +133,18 @@ describe.each(['static', 'php'] as const)('the folder of a %s site', (stack) => 
       'old/deep': '\ufeffDeny  from All\r\nAllow from 192.0.2.7\r\n',
       both: '<IfModule mod_authz_core.c>\n\tRequire all denied\n</IfModule>',
       files: '<Files "*">\nRequire all denied\n</Files>',
-      staff: 'AuthType Basic\nRequire valid-user',
+      staff: 'Require valid-user\n<Files ajax.php>\nAllow from all\n</Files>',
+      order: 'Order allow,deny',
+      rewritten: 'RewriteEngine On\nRewriteRule .* - [F,L]',
+      images: 'Require all denied\n<Files *.png>\nRequire all granted\n</Files>',
       'a "b" {$HOME}\n(图片)': 'deny from all',
     };
     const others = {
       old: '# Require all denied',
       newer: '<FilesMatch "\\.ini$">\n<IfModule a>\nDeny from all\n</IfModule>\n</FilesMatch>',
-      images: 'Require all denied\n<Files *.html>\nRequire all granted\n</Files>',
+      dots: '<Files ".*">\nRequire all denied\n</Files>',
+      bots: 'RewriteCond %{HTTP_USER_AGENT} bot\nRewriteRule .* - [F]',
+      allowed: 'Order allow,deny\nAllow from all',
       reads: '<LimitExcept GET>\nRequire all denied\n</LimitExcept>',
     };
     const pagesIn = (folders: object) =>
@@ -148,11 +153,11 @@ describe.each(['static', 'php'] as const)('the folder of a %s site', (stack) => 
       `${folder}/.htaccess`,
       text,
     ]);
-    const pages = [...pagesIn(closing), ...pagesIn(others)];
+    const pages = [...pagesIn(closing), '/images/a.png', ...pagesIn(others)];
     await serve(restricted, { ...filesAt(pages), ...Object.fromEntries(rules) }, stack);
 
     const disguised = ['//new/sub/a.html', '/old/../new/sub/a.html', '/new/sub/a'];
-    expect(await servedOf([...pages, ...disguised])).toEqual(pagesIn(others));
+    expect(await servedOf([...pages, ...disguised])).toEqual(['/images/a.png', ...pagesIn(others)]);
     expect(await ask('/new/sub/a.html')).toBe('404');
     expect(await ask('/new/script.php')).toBe('404');
   });

@@ -6,7 +6,7 @@ import { fillAngularPaths } from './angular-paths.ts';
 import { execLine, readPackageJson } from './application-files.ts';
 import type { Application, Choices } from './application-files.ts';
 import { findNodeFramework, readConfiguration } from './find-framework.ts';
-import { unlistedFilesMatcher } from './public-paths.ts';
+import { unlistedFilesMatcher, unlistedFilesNotes } from './public-paths.ts';
 import { readNodeBuild } from './read-node-build.ts';
 
 /** Reads the values for the template `static`. */
@@ -18,8 +18,12 @@ export async function readStaticSite(choices: Choices, terminal: Terminal): Prom
     const folder = isWholeFolder ? '.' : 'dist';
     const values = { folder, output: posix.join('..', folder), hasOutput: existsSync(folder) };
     if (!isWholeFolder) return { ...plain, values };
-    const unlistedFiles = unlistedFilesMatcher;
-    return { ...plain, parts: ['htaccess'], values: { ...values, isWholeFolder, unlistedFiles } };
+    return {
+      ...plain,
+      parts: ['htaccess'],
+      values: { ...values, isWholeFolder, unlistedFiles: unlistedFilesMatcher },
+      notes: unlistedFilesNotes(),
+    };
   }
 
   if (!hasBuild() && !choices.force) {

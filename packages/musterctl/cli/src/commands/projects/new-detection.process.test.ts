@@ -271,3 +271,9 @@ test.each([
     await expectCleanLint();
   },
 );
+
+test('plain HTML names the files that visitors do not get', async () => {
+  const names = ['index.html', 'a/b.PNG', 'a/robots.txt', 'README.md', 'data/a.json', 'dump.sql'];
+  const { out } = await runNew(Object.fromEntries(names.map((name) => [name, ''])));
+  expect(out).toMatch(/404 for these.*: data\/a\.json, dump\.sql\n/);
+});
