@@ -179,12 +179,14 @@ async function invite(setup: Setup, membership: Membership): Promise<void> {
   const { facts, say, step } = setup;
   const { address, etcd } = membership;
   step('creating the tokens');
-  const { access } = (await connectToEtcd(setup, membership)).registry;
+  const { access, units } = (await connectToEtcd(setup, membership)).registry;
   const wanted = { name: null, origin: originOf(setup) };
   const server = await createToken(access, { ...wanted, role: 'server' });
   const worker = etcd === null ? await createToken(access, { ...wanted, role: 'worker' }) : null;
   const time = new Date(server.expiresAt).toTimeString().slice(0, 5);
   say(`${facts.hostname} (${address}) is a cluster now. musterd is running and starts at boot.`);
+  if ((await units.cluster()).snapshot().firewall?.isOn === true)
+    say('The firewall closes the ports of units to outsiders. PublicPorts= opens one.');
   say('');
   const tokens = {
     server: server.token,

@@ -88,12 +88,13 @@ function hostWith(encryption: object, calls: string[], failingStep = ''): Host {
   return { read, change, destination: { shown: 'a' } } as Host;
 }
 
-function encrypt(failingStep: string, isOn: boolean, calls: string[] = []) {
+function encrypt(failingStep: string, isOn: boolean, calls: string[] = [], soaking: string[] = []) {
   const first = { ...a, host: hostWith({ isOn }, calls, failingStep) };
   return joinEncrypted(
     {
       context: { environment: {}, terminal: { isLive: false, progress() {}, printError() {} } },
       options: {},
+      cluster: { servers: [], present: [], packages: [], soaking },
       source: { version: '1', filesFor: () => new Map() },
       hosts: [first],
       first,
@@ -111,6 +112,12 @@ test('the missing packages are installed first', async () => {
     'join',
     'musterctl cluster set encryption=on',
   ]);
+});
+
+test('a machine that soaks an OS update gets no packages', async () => {
+  const calls: string[] = [];
+  await expect(encrypt('', false, calls, [a.id])).rejects.toThrow('is soaking an OS update');
+  expect(calls).toEqual([]);
 });
 
 test.each(['install', 'musterctl'])('a failure of %s names the flag', async (step) => {

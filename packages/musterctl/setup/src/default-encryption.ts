@@ -6,7 +6,8 @@ import { installEverywhere } from './install-packages.ts';
 import type { Installation } from './install-packages.ts';
 import { machinesAt } from './network.ts';
 import type { Network } from './network.ts';
-import { intactMembershipOf, refuse } from './plan.ts';
+import { assertNoneSoaks, intactMembershipOf, refuse } from './plan.ts';
+import type { SetupWishes } from './plan.ts';
 import { probeHost } from './probe.ts';
 import type { WantedSettings } from './settings-options.ts';
 import type { Host } from './ssh-host.ts';
@@ -14,6 +15,9 @@ import type { Host } from './ssh-host.ts';
 type Plan = Network & {
   readonly options: { readonly settings: WantedSettings; readonly restore?: string | undefined };
 };
+
+type TunnelInstallation = Installation &
+  Pick<Network, 'cluster'> & { readonly options: Pick<SetupWishes, 'force'> };
 
 /**
  * Whether setup encrypts unasked, if the first server gets this address. A single host waits until
@@ -57,7 +61,7 @@ export function defaultEncryptionLines(plan: Plan, addresses: readonly string[])
  * @throws {CommandFailedError} with the way to do without encryption
  */
 export async function joinEncrypted(
-  setup: Installation & Pick<Network, 'first'>,
+  setup: TunnelInstallation & Pick<Network, 'first'>,
   join: () => Promise<void>,
 ): Promise<void> {
   const { first, step } = setup;
@@ -80,7 +84,7 @@ export async function declineEncryption(server: Host): Promise<void> {
     await askServer(server, 'cluster', 'set', 'encryption=off');
 }
 
-async function installTunnelPackages(installation: Installation): Promise<void> {
+async function installTunnelPackages(installation: TunnelInstallation): Promise<void> {
   const wanted = { version: installation.source.version, packages: tunnelPackages };
   const hosts = await Promise.all(
     installation.hosts.map(async (plan) => {
@@ -88,5 +92,6 @@ async function installTunnelPackages(installation: Installation): Promise<void> 
       return { ...plan, installsMuster: false, packages: missing, optionalPackages: [] };
     }),
   );
+  if (installation.options.force !== true) assertNoneSoaks(hosts, installation.cluster);
   await installEverywhere({ ...installation, hosts });
 }

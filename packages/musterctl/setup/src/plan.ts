@@ -266,8 +266,12 @@ export function planHosts<T extends HostFacts>(
       step: facts === first && founds ? 'init' : joins ? 'join' : null,
     };
   });
-  if (wishes.force !== true) refuseIfAny(plans.flatMap((plan) => soakProblems(plan, cluster)));
+  if (wishes.force !== true) assertNoneSoaks(plans, cluster);
   return plans;
+}
+
+export function assertNoneSoaks(plans: readonly HostPlan[], cluster: ClusterFacts): void {
+  refuseIfAny(plans.flatMap((plan) => soakProblems(plan, cluster)));
 }
 
 /** An undo is refused once dpkg has run. */
