@@ -54,6 +54,8 @@ export async function stageTrial(
       ? `The test restore starts no project. --project can name: ${projectList(records)}.`
       : `The test restore starts ${formatList(trialProjects)}, with production's secrets but without timers.`,
   );
+  if (allowOutgoing !== undefined)
+    setup.say('Its units reach no outside address, except those of --allow-outgoing.');
   await setup.ask(`Make ${server.hostname} (${server.address}) the server of a test restore?`);
 
   setup.step('making this machine the only server');

@@ -29,7 +29,7 @@ class Watch<T> implements WatchedRecords<T> {
 let stateDirectory: string;
 let isOnline: boolean;
 let limits: Watch<ProjectNetwork>;
-let machines: Watch<{ address: string }>;
+let machines: Watch<{ address: string; addresses?: string[] }>;
 let loads: IsolationPolicy[];
 let refusals: number[];
 let series: Set<string>;
@@ -171,6 +171,18 @@ test('the address of an absent machine counts for a day', async () => {
   machines.records.clear();
   for (now of [3_600_000, 25 * 3_600_000]) await controller.prepare('shop');
   expect(loads.map(({ addresses }) => addresses)).toEqual([['192.0.2.1'], []]);
+});
+
+test("others' ports are refused outside the cluster only while an address may be unknown", async () => {
+  const everywhere = /^\s*th dport .*8000-8009.* return$/m;
+  const controller = boot();
+  await controller.prepare('shop');
+  machines.records.set('m1', { address: '192.0.2.1', addresses: ['192.0.2.1', '192.0.2.9'] });
+  await controller.prepare('shop');
+  const [before, after] = loads.map((each) => isolationScripts(each, '').ordinary);
+  expect(before).toMatch(everywhere);
+  expect(after).not.toMatch(everywhere);
+  expect(after).toContain('ip daddr { 192.0.2.1, 192.0.2.9 } return');
 });
 
 test('a flushed table and a restarted slice are repaired, and each refusal counts once', async () => {

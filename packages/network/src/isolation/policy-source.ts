@@ -17,7 +17,7 @@ import type { IsolationPolicy, ProjectNetwork } from './rules.ts';
 
 export interface PolicySourceOptions extends Pick<Registry, 'contact' | 'revision'> {
   readonly limits: WatchedRecords<ProjectNetwork>;
-  readonly machines: WatchedRecords<Pick<Machine, 'address'>>;
+  readonly machines: WatchedRecords<Pick<Machine, 'address' | 'addresses'>>;
   /** Returns false while etcd may have the records of a backup, as during the hold after a restore. */
   readonly isStoreCurrent: () => boolean;
   readonly firewall: Pick<IsolationFirewall, 'hasProcesses'>;
@@ -69,7 +69,10 @@ export class IsolationPolicySource {
         createdAt,
       }))
       .sort((a, b) => (a.project < b.project ? -1 : 1));
-    this.#policy = { projects, addresses: projects.some(isIsolated) ? this.#addresses() : [] };
+    this.#policy = {
+      projects,
+      ...(projects.some(isIsolated) ? this.#addresses() : { addresses: [] }),
+    };
     return this.#policy;
   }
 
@@ -123,16 +126,21 @@ export class IsolationPolicySource {
   }
 
   /** Opens the watch of all machines on first use, because only isolation needs it. */
-  #addresses(): string[] {
+  #addresses(): Omit<IsolationPolicy, 'projects'> {
     const { machines, clock } = this.#options;
     if (!this.#watchesMachines) machines.onChange(this.#onChange);
     this.#watchesMachines = true;
     const now = clock.monotonic();
-    for (const { address } of snapshotOrNull(machines)?.records.values() ?? [])
-      if (address !== null) this.#seenAt.set(address, now);
+    const present = [...(snapshotOrNull(machines)?.records.values() ?? [])];
+    for (const { address, addresses = [] } of present)
+      for (const each of [address, ...addresses]) if (each !== null) this.#seenAt.set(each, now);
     for (const [address, at] of this.#seenAt)
       if (now - at > addressKeptMs) this.#seenAt.delete(address);
-    return [...this.#seenAt.keys()].sort();
+    const hasAllAddresses = present.length > 0 && present.every((each) => each.addresses);
+    return {
+      addresses: [...this.#seenAt.keys()].sort(),
+      ...(hasAllAddresses && { hasAllAddresses }),
+    };
   }
 }
 
@@ -147,4 +155,5 @@ const parsePolicy = (f: JsonFields): IsolationPolicy => ({
     ...(each.has('createdAt') && { createdAt: each.amount('createdAt') }),
   })),
   addresses: f.listOfTexts('addresses'),
+  ...(f.isMarked('hasAllAddresses') && { hasAllAddresses: true }),
 });

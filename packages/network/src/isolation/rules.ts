@@ -17,6 +17,8 @@ export interface IsolationPolicy {
   readonly projects: readonly ProjectNetwork[];
   /** The IP addresses of the cluster's machines. */
   readonly addresses: readonly string[];
+  /** Every machine has reported all its addresses, which only those of `init` and `join` do. */
+  readonly hasAllAddresses?: true;
 }
 
 export const isolationTables = { ordinary: 'muster', owned: 'muster-owned' } as const;
@@ -98,13 +100,14 @@ function tableBody(policy: IsolationPolicy, cgroupPrefix: string, priority: numb
 }
 
 /** These rules accept the destinations that are open to every project, and return for the others. */
-function sharedRules({ projects, addresses }: IsolationPolicy): string[] {
+function sharedRules({ projects, addresses, hasAllAddresses }: IsolationPolicy): string[] {
+  const owned = portList(projects.flatMap(({ ports }) => ports));
   return [
     `th dport { ${sharedPorts} } accept`,
-    // A machine may have addresses that muster does not know, so this rule names none.
-    ...withSet('th dport', portList(projects.flatMap(({ ports }) => ports)), 'return'),
+    // If an address of a machine may be unknown, outside services with these ports are refused too.
+    ...withSet('th dport', hasAllAddresses ? [] : owned, 'return'),
     // Without connection tracking, answers over UDP need these ports.
-    `udp dport ${formatPortSpan(clientPorts)} accept`,
+    `udp dport ${formatPortSpan(clientPorts)} ${withSet('udp dport !=', owned, '').join('')} accept`,
     'fib daddr type { local, broadcast, anycast, multicast } return',
     ...addressRules('daddr', addresses, 'return'),
     'accept',

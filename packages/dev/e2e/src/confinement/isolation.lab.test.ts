@@ -39,8 +39,8 @@ function machineSetup(machine: number, etcd: string): string {
 
 function projectFiles(): string {
   const inState = 'StateDirectory=my-shop-state';
-  const check = `[X-Fleet]\nShareData=/var/lib/my-shop-state\nCheck=exec ${probe} check tcp/::1/${foreign}\nCheckIntervalSec=1s\nCheckTimeoutSec=20s\nMinReadySec=0`;
-  const watch = `${probe} watch tcp/${second}/${foreign} tcp/${second}/${own}`;
+  const check = `[X-Fleet]\nSticky=no\nShareData=/var/lib/my-shop-state\nCheck=exec ${probe} check tcp/::1/${foreign}\nCheckIntervalSec=1s\nCheckTimeoutSec=20s\nMinReadySec=0`;
+  const watch = `${probe} watch tcp/127.0.0.1/${foreign} tcp/${second}/${own}`;
   const files = {
     'my-shop/my-shop-web.service': service(watch, `${inState}\n${check}`),
     'my-shop/my-shop-in.socket': `[Socket]
@@ -101,6 +101,7 @@ describe.each(labSystems)('network isolation on %s', (system) => {
       [`tcp/::1/${ofClients}`]: 'refused',
       [`tcp/127.0.0.1/${ofClients}`]: 'refused',
       // The second machine is still outside the cluster.
+      ...Object.fromEntries(at(foreign, 'open').slice(4)),
       [`tcp/${second}/${unowned}`]: 'open',
     });
     await expectVerdicts(
@@ -182,7 +183,10 @@ describe.each(labSystems)('network isolation on %s', (system) => {
 
   test('a machine that joins is covered, and gets no isolated unit while it lacks nft [nightly]', async () => {
     await lab.sh(2, `mv /usr/sbin/nft /usr/sbin/nft.away; ${joinCommand}`);
-    await expectVerdicts('my-shop-web', { [`tcp/${second}/${unowned}`]: 'refused' });
+    await expectVerdicts('my-shop-web', {
+      [`tcp/${second}/${unowned}`]: 'refused',
+      [`udp/fd57::2/${foreign}`]: 'refused',
+    });
     await admin("limits set my-shop --machines ''");
     await untilText(
       () => admin('explain --full my-shop-web'),

@@ -20,7 +20,7 @@ export const setupHelp = {
   },
   init: {
     details:
-      'It needs root. It starts etcd and musterd, and prints the commands with which other machines join. The cluster gets rebalance=auto and the firewall, which stays off with --etcd or if this machine cannot load its rules. If it is interrupted, run it again.',
+      'It needs root. It starts etcd and musterd, and prints the commands with which other machines join. The cluster gets rebalance=auto and the firewall, which stays off with --etcd, beside units of musterd --dev that have ports, or if this machine cannot load its rules. If it is interrupted, run it again.',
     examples: [
       ['init', 'makes a cluster of one machine, also from the data of musterd --dev'],
       ['init --address 10.0.0.1', 'listens on this address, not on that of the default route'],

@@ -189,7 +189,7 @@ export const projectHelp = {
   },
   'limits set': {
     details:
-      'The units of the project then run in a sandbox, and their names begin with that of the project and a dash. New limits need --memory, --cpus and --units, and begin with no ports, no hosts and all machines. Later, what you leave out stays as it is, a list replaces the old one, and an empty text clears it. With --connect, the project is isolated at once: on the machines of the cluster, its units reach only its own ports, those that you name, and 53, 80 and 443. That needs nftables. Instead of an empty text, --connect takes none or any.',
+      'The units of the project then run in a sandbox, and their names begin with that of the project and a dash. New limits need --memory, --cpus and --units, and begin with no ports, no hosts and all machines. Later, what you leave out stays as it is, a list replaces the old one, and an empty text clears it. A new project is isolated: on the machines of the cluster, its units reach only its own ports, those of --connect, and 53, 80 and 443. Instead of an empty text, --connect takes none or any.',
     examples: [
       ['limits set shop --memory 8G --cpus 4 --units 20', 'sets the quota of a project'],
       ['limits set shop --ports 8000-8099', 'gives it ports'],
