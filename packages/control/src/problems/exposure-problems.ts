@@ -36,7 +36,7 @@ export const findUndecidedEncryption: ProblemFinder = ({ snapshot: { encryption,
     why: refusal.join('\n') || 'Encryption was never turned on or off.',
     remedy: [
       'Install wireguard-tools on each machine, and turn it on: musterctl cluster set encryption=on',
-      'If you trust the network between them, say so: musterctl cluster set encryption=off',
+      'If you trust the network between them, or have an external etcd, choose: musterctl cluster set encryption=off',
     ].join('\n'),
     machines: exposed.map(({ id }) => id),
   };

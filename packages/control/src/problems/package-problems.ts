@@ -27,12 +27,17 @@ export const findStoppedPackageRollouts: ProblemFinder = ({ snapshot }) =>
     if (canary?.failure === undefined || canary.isAbandoned === true) return [];
     const { machine, failure, undos = [] } = canary;
     const report = snapshot.machines.get(machine)?.system?.packages;
+    const title = `The package update has stopped at ${machine}`;
+    const finding = { subject: group, title, machines: [machine], since: failure.at };
+    if (report?.lacksRoomForUndo) {
+      const remedy = `Make room on its root file system, and go on: ${updatesCommand('start', group)}`;
+      return { ...finding, why: failure.why, remedy };
+    }
     const retryAt = retryTimeOf(snapshot, updates);
     const rollsBack =
       retryAt !== null || isRolledBack(canary) || unfinishedUndos(updates).length > 0;
     return {
-      subject: group,
-      title: `The package update has stopped at ${machine}`,
+      ...finding,
       why: [failure.why, `Packages: ${describePackages(canary)}`, ...undos.map(describeUndo)].join(
         '\n',
       ),
@@ -48,8 +53,6 @@ export const findStoppedPackageRollouts: ProblemFinder = ({ snapshot }) =>
       ].join('\n'),
       ...(rollsBack &&
         canary.release === undefined && { recovery: commandsForAlert(group, canary) }),
-      machines: [machine],
-      since: failure.at,
     };
   });
 

@@ -144,6 +144,7 @@ describe('a machine without room for its old files', () => {
     await expectAllServing();
     expect([cluster.installers, cluster.machine(1).bootId]).toEqual([[], 'm1-boot-1']);
     expect(await cluster.problems()).toContainEqual(noRoom);
+    expect(JSON.stringify(await cluster.problems())).not.toMatch(/rolled|updates skip/);
 
     await cluster.act('start');
     await cluster.untilStage('done');

@@ -32,6 +32,7 @@ const old = { ...a, step: null };
 const clear = { ...cluster, isEncrypted: false };
 const grows = { first: old, hosts: [old, b], cluster: clear };
 const refused = { ...joined, isEncrypted: false, isEncryptionRefused: true };
+const two = joined.present.flatMap((machine) => [machine, { ...machine, id: a.id }]);
 const grown = { first: old, hosts: [old, { ...b, step: null }], cluster: refused };
 
 test.each<[string, boolean, Partial<Plan>]>([
@@ -39,6 +40,11 @@ test.each<[string, boolean, Partial<Plan>]>([
   ['an interrupted run that is repeated with one host', true, { hosts: [a], cluster: joined }],
   ['a single host', false, { hosts: [a] }],
   ['a single host that grows', true, grows],
+  [
+    'a larger cluster that grows',
+    false,
+    { ...grown, hosts: [...grown.hosts, b], cluster: { ...clear, present: two } },
+  ],
   ['a second run after its tunnel has failed', true, grown],
   [
     'an upgrade after that',

@@ -31,13 +31,16 @@ export function encryptsByDefault(plan: Plan, address: string): boolean {
   return isExposed && (first.step === 'init' || growsInClearText(plan));
 }
 
-/** Whether hosts join, or the tunnel failed when they did. An upgrade alone changes no setting. */
+/**
+ * Whether hosts join a single one, or the tunnel failed when they did. A larger cluster has traffic
+ * that a tunnel could break, so its operator decides, and `status` asks for that.
+ */
 function growsInClearText({ hosts, cluster }: Plan): boolean {
   // setup can install WireGuard only on the hosts that are named.
   const namesAll = cluster.present.every(({ id }) => hosts.some((host) => host.id === id));
   const retries =
     cluster.isEncryptionRefused === true && !hosts.some((host) => host.installsMuster);
-  const joins = hosts.some(({ step }) => step === 'join');
+  const joins = cluster.present.length <= 1 && hosts.some(({ step }) => step === 'join');
   // `isEncrypted` is absent if the cluster could not be read.
   return cluster.isEncrypted === false && namesAll && (joins || retries);
 }

@@ -7,7 +7,7 @@ const { encryption, ...otherSettings } = clusterSettings;
 export const setupHelp = {
   setup: {
     details:
-      "It uses this system's ssh, checks all hosts, and shows a plan. It installs muster, HAProxy, nftables and rsync, runs init and join, and logs you in. A new cluster gets the firewall, the proxy and rebalance=auto. Once it has several hosts on public addresses, it also gets encryption, unless you pass --no-encryption. Run it again to finish an interrupted run, to add hosts, or to upgrade them. The cluster remembers the packages of --install for later hosts. --certificates, --backup, --webhook, --updates and --encryption also work on a cluster that exists, whose roles and other settings stay as they are. Unless musterctl comes from npm or a checkout, it needs --package.",
+      "It uses this system's ssh, checks all hosts, and shows a plan. It installs muster, HAProxy, nftables and rsync, runs init and join, and logs you in. A new cluster gets the firewall, the proxy and rebalance=auto. When it first has several hosts on public addresses, it also gets encryption, unless you pass --no-encryption. Run it again to finish an interrupted run, to add hosts, or to upgrade them. The cluster remembers the packages of --install for later hosts. --certificates, --backup, --webhook, --updates and --encryption also work on a cluster that exists, whose roles and other settings stay as they are. Unless musterctl comes from npm or a checkout, it needs --package.",
     examples: [
       ['setup root@a root@b root@c --install podman', 'makes a cluster of three servers'],
       ['setup root@a root@d', 'adds d to the cluster of the server a'],
