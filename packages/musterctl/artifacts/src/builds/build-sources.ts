@@ -1,8 +1,10 @@
-import { realpathSync } from 'node:fs';
-import { posix, relative, resolve, sep } from 'node:path';
+import { readdirSync, readFileSync, realpathSync } from 'node:fs';
+import { join, posix, relative, resolve, sep } from 'node:path';
 import { tryOrNull } from '@muster/core/runtime/errors';
+import { findRepositoryRoot } from '@muster/project-files/directory/disk-tree';
 import { musterYamlFileName } from '@muster/project-files/directory/file-names';
 import type { FileLocation } from '@muster/project-files/directory/problems';
+import { listIgnoredByGit } from '@muster/project-files/directory/read-commit';
 import { TransferProgress } from '@muster/cli-base/output/transfer-progress';
 import { hasNpmToken, maxSecretScanBytes } from '@muster/files/sources/content-checks';
 import { parseIgnoreRules } from '@muster/files/sources/ignore-rules';
@@ -11,13 +13,13 @@ import type {
   FileSourceListing,
   FileSourceLocator,
 } from '@muster/files/sources/listing';
-import { gitIgnoreTest } from '../files/git-ignore.ts';
-import type { PathTest } from '../files/git-ignore.ts';
 import { displayPath, FileSourceError } from '../files/local-bundle.ts';
 import type { LocalBundle } from '../files/local-bundle.ts';
 import { manifestOf, readBundle } from '@muster/files/sources/read-bundle';
 import type { FileSourceOptions } from '../files/source-reader.ts';
 import type { BuildFindings } from './build-recipe.ts';
+
+type PathTest = (path: string, isFolder: boolean) => boolean;
 
 /** The sources of a build, on the disk or in a commit. */
 export interface BuildSources {
@@ -173,6 +175,36 @@ function findSiblingLayers(
 function pathInside(top: string, path: string): string | null {
   const parts = relative(resolve('/', top), resolve('/', path)).split(sep);
   return parts[0] === '..' ? null : parts.join('/');
+}
+
+/** Outside of a repository, the .gitignore at the top counts. `!NAME` in .musterignore overrides git. */
+async function gitIgnoreTest(top: string, listing: FileSourceListing): Promise<PathTest> {
+  const listed = await ignoredInRepository(top);
+  const file = listed === null ? tryOrNull(() => readFileSync(join(top, '.gitignore'))) : null;
+  // `readBundle` reports a .musterignore that cannot be read.
+  const own = await parseIgnoreRules(tryOrNull(() => listing.rules())).catch(() => null);
+  const rules = await parseIgnoreRules(file).catch(() => {
+    throw new FileSourceError(`${join(top, '.gitignore')} is not text: save it as UTF-8`);
+  });
+
+  return (path, isFolder) => {
+    const name = isFolder ? `${path}/` : path;
+    const isIgnored = listed?.has(name) ?? rules.isLeftOut(path, isFolder);
+    return isIgnored && own?.isAllowed(name) !== true;
+  };
+}
+
+/** Returns null if the folder is in no repository, or in one that ignores all of it. */
+async function ignoredInRepository(top: string): Promise<ReadonlySet<string> | null> {
+  const root = findRepositoryRoot(top);
+  // The manual's pre-commit hook marks the top of its copy with an empty .git.
+  if (root === null || tryOrNull(() => readdirSync(join(root, '.git')).length) === 0) return null;
+
+  const paths = await listIgnoredByGit(top);
+  if (paths !== null) return paths.includes('./') ? null : new Set(paths);
+  throw new FileSourceError(
+    `git cannot list the ignored files of ${top}, which must not be sent: make "git status" work there`,
+  );
 }
 
 /** git has no empty folders, so they would make one commit differ from clone to clone. */

@@ -1,23 +1,25 @@
 import { createHash } from 'node:crypto';
-import { constants, cpSync, existsSync, lstatSync, readFileSync, realpathSync } from 'node:fs';
-import { dirname, join, posix, relative, sep } from 'node:path';
+import { existsSync, lstatSync, readFileSync } from 'node:fs';
+import { dirname, join, posix } from 'node:path';
 import {
   compareByCodeUnit,
   hasUnitType,
   musterYamlFileName,
 } from '@muster/project-files/directory/file-names';
+import { listIgnoredByGit } from '@muster/project-files/directory/read-commit';
 import type { ScannedEntry, ScannedFiles } from '../environments/environment-problems.ts';
+import { isEnvFile } from '@muster/files/sources/content-checks';
 import { listDiskSource } from '../files/disk-listing.ts';
-import type { PathTest } from '../files/git-ignore.ts';
 import { isFinderMetadata } from '@muster/files/sources/ignore-rules';
-import { readContextRules, readDockerignores } from './context-rules.ts';
-import type { ContextRules } from './context-rules.ts';
+import { parseDockerignore } from './dockerignore.ts';
 
 export const dockerfileNames = ['Dockerfile', 'Containerfile'];
 
 export interface BuildContext {
   readonly hash: string;
   readonly files: ScannedFiles;
+  /** The files such as `.env` that the Dockerfile can copy, unless `.dockerignore` has `!NAME`. */
+  readonly envFiles: readonly string[];
 }
 
 /**
@@ -30,11 +32,8 @@ export interface BuildContext {
  */
 export async function hashBuildContext(dockerfile: string): Promise<BuildContext> {
   const context = dirname(dockerfile);
-  const { isPrivate } = await readContextRules(dockerfile, context);
-  const { ignoreTexts, listing, entries } = listContext(
-    dockerfile,
-    context,
-    (path, isFolder) => isNoInput(context, path) || isPrivate(path, isFolder),
+  const { ignoreTexts, listing, entries } = listContext(dockerfile, context, (path) =>
+    isNoInput(context, path),
   );
   const sum = createHash('sha256');
   sum.update(JSON.stringify([readFileSync(dockerfile, 'utf8'), ignoreTexts]));
@@ -44,28 +43,11 @@ export async function hashBuildContext(dockerfile: string): Promise<BuildContext
   const files = entries.flatMap((entry): ScannedEntry | [] =>
     entry.type === 'file' ? { ...entry, type: 'file', read: () => read(entry) } : [],
   );
-  return { hash: sum.digest('hex'), files: { path: context, entries: files } };
-}
-
-/**
- * Copies what a build may get, because the builders know no other rules than `.dockerignore`.
- * @returns the paths that only muster's rules have left out
- */
-export function copyBuildContext(context: string, to: string, rules: ContextRules): string[] {
-  const [top, leftOut] = [realpathSync.native(context), new Array<string>()];
-  const filter = (source: string): boolean => {
-    const path = relative(top, source).replaceAll(sep, '/');
-    if (/^(?:|\.dockerignore|\.containerignore)$/.test(path)) return true;
-    const stats = lstatSync(source);
-    if (stats.isSocket() || stats.isFIFO() || rules.isExcluded(path, stats.isDirectory()))
-      return false;
-    if (!rules.isPrivate(path, stats.isDirectory())) return true;
-    leftOut.push(path);
-    return false;
-  };
-  const exactly = { recursive: true, preserveTimestamps: true, verbatimSymlinks: true };
-  cpSync(top, to, { ...exactly, filter, mode: constants.COPYFILE_FICLONE });
-  return leftOut;
+  const allowed = ignoreTexts.flatMap((text) => text.split(/\r?\n/));
+  const envFiles = files
+    .map(({ path }) => path)
+    .filter((path) => isEnvFile(path) && !allowed.includes(`!${path}`));
+  return { hash: sum.digest('hex'), files: { path: context, entries: files }, envFiles };
 }
 
 /** Hashes the files at and below a path of a context. With a link among them, all files count. */
@@ -87,11 +69,15 @@ export async function hashMountedFiles(
   return sum.digest('hex');
 }
 
-function listContext(dockerfile: string, context: string, isSkipped: PathTest) {
-  const { texts: ignoreTexts, isExcluded: isIgnored } = readDockerignores(dockerfile, context);
+function listContext(dockerfile: string, context: string, isSkipped: (path: string) => boolean) {
+  const ignoreTexts = readIgnoreFiles(dockerfile, context);
+  const ignores = ignoreTexts.map(parseDockerignore);
+  // Docker and podman prefer different ignore files, so all of them have to agree.
+  const isIgnored = (path: string, isFolder: boolean): boolean =>
+    ignores.length > 0 && ignores.every((each) => each(path, isFolder));
   const listing = listDiskSource(context);
   const entries = [
-    ...listing.list((path, isFolder) => isSkipped(path, isFolder) || isIgnored(path, isFolder)),
+    ...listing.list((path, isFolder) => isSkipped(path) || isIgnored(path, isFolder)),
   ]
     .filter(({ path }) => !isIgnored(path, false))
     .filter(({ path }) => !existsSync(join(context, path, musterYamlFileName)))
@@ -116,6 +102,22 @@ function* describeEntries(
 
 function isNoInput(context: string, path: string): boolean {
   return posix.basename(path) === '.git' || isFinderMetadata(path) || isProjectFile(context, path);
+}
+
+/** Returns those of the context's files that git ignores, which are likely to have real secrets. */
+export async function keptOutOfGit(context: string, paths: readonly string[]): Promise<string[]> {
+  const ignored = paths.length === 0 ? [] : ((await listIgnoredByGit(context)) ?? []);
+  return paths.filter((path) =>
+    ignored.some((each) => each === path || (each.endsWith('/') && path.startsWith(each))),
+  );
+}
+
+function readIgnoreFiles(dockerfile: string, context: string): string[] {
+  return ['.dockerignore', '.containerignore'].flatMap((name) => {
+    const paths = [dockerfile + name, join(context, name)];
+    const found = paths.find((path) => existsSync(path));
+    return found === undefined ? [] : readFileSync(found, 'utf8');
+  });
 }
 
 /** Whether this is a muster.yaml, or a unit file or a folder of drop-ins beside one. */

@@ -2,15 +2,10 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, posix, resolve } from 'node:path';
-import { messageOf, tryOrNull } from '@muster/core/runtime/errors';
-import { shortList } from '@muster/core/text/first-few';
-import { escapeControls } from '@muster/core/text/printable';
+import { join, posix } from 'node:path';
 import type { ImageBuild } from '@muster/project-files/compose/images';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
-import { copyBuildContext } from './build-context.ts';
-import { readContextRules } from './context-rules.ts';
 import { flagsForPodman } from './podman-cache.ts';
 
 let exportsFolder: string | undefined;
@@ -37,9 +32,7 @@ export async function buildImages(
       'building an image needs the buildx plugin of Docker: install docker-buildx or docker-buildx-plugin',
     );
   const top = mkdtempSync(join((exportsFolder ??= makeExportsFolder()), 'build-'));
-  for (const build of builds) {
-    const { service, source } = build;
-    const { context: cwd, flags } = await withCopiedContext(context, build, top);
+  for (const { service, source, flags, context: cwd, ...build } of builds) {
     const run = async (command: string, ...args: string[]): Promise<void> => {
       // Standard output is reserved for the plan.
       const child = spawn(command, args, { cwd, stdio: ['ignore', 2, 2] });
@@ -65,48 +58,16 @@ export async function buildImages(
     }
     if (!existsSync(join(folder, 'oci-layout')))
       throw new CommandFailedError(`${program} exports no OCI images: use Docker 25 or later`);
-    removeFolder(cwd);
     folders.set(source, folder);
     volumes.set(source, volumesOf(program, tag));
   }
   return { folders, volumes };
 }
 
-/** Returns the context and the flags with which a build gets no private files. */
-async function withCopiedContext(
-  { terminal }: CommandContext,
-  { service, context, flags }: ImageBuild,
-  folder: string,
-): Promise<Pick<ImageBuild, 'context' | 'flags'>> {
-  const valueOf = (name: string) => flags.find((flag) => flag.startsWith(name))?.slice(name.length);
-  const dockerfile = resolve(context, valueOf('--file=') ?? 'Dockerfile');
-  const copy = join(folder, `.context-${service}`);
-  try {
-    const rules = await readContextRules(dockerfile, resolve(context), valueOf('--target='));
-    const leftOut = copyBuildContext(context, copy, rules);
-    // Without its .env, a program may run with its defaults, and nobody would notice.
-    const secret = leftOut.find(rules.isUndecided);
-    if (secret !== undefined)
-      throw new Error(
-        `its image could get the secrets of ${secret}: add ${secret} to .dockerignore, or !${secret} if the image is to have it`,
-      );
-    const named = leftOut.filter((path) => path !== '.git');
-    if (named.length > 0) {
-      const note = `The build of ${service} does not get ${shortList(named)}, unless .dockerignore has !NAME.`;
-      terminal.printError(escapeControls(note));
-    }
-  } catch (cause) {
-    const text = `cannot build ${service} from ${context}: ${messageOf(cause)}`;
-    throw new CommandFailedError(escapeControls(text), { cause });
-  }
-  const others = flags.filter((flag) => !flag.startsWith('--file='));
-  return { context: copy, flags: [`--file=${dockerfile}`, ...others] };
-}
-
 /** Images are large and may have secrets, so this folder is removed after a signal too. */
 function makeExportsFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), 'muster-images-'));
-  const remove = (): void => removeFolder(folder);
+  const remove = (): void => rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
   process.once('exit', remove);
 
   const onSignal = (signal: NodeJS.Signals): void => {
@@ -118,11 +79,6 @@ function makeExportsFolder(): string {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
     process.prependListener(signal, onSignal);
   return folder;
-}
-
-/** The copy of a read-only folder cannot be emptied, which is no reason to fail a deploy. */
-function removeFolder(folder: string): void {
-  tryOrNull(() => rmSync(folder, { recursive: true, force: true, maxRetries: 3 }));
 }
 
 function volumesOf(program: string, tag: string): string[] {

@@ -15,7 +15,7 @@ import type { FileSourceLocator } from '@muster/files/sources/listing';
 import { readBundle } from '@muster/files/sources/read-bundle';
 import { FileSourceReader } from '../files/source-reader.ts';
 import { TransferProgress } from '@muster/cli-base/output/transfer-progress';
-import { hashBuildContext } from './build-context.ts';
+import { hashBuildContext, keptOutOfGit } from './build-context.ts';
 import { buildImages, clusterPlatform } from './build-images.ts';
 import { replaceBuildLines } from './dockerfile-lines.ts';
 import type { WantedImage } from './dockerfile-lines.ts';
@@ -73,14 +73,25 @@ async function provideImage(
   const { terminal } = context;
   const name = image.displayName;
   const label = `the image of ${name}`;
-  const { key, files } = await buildKeyOf(image);
+  const { key, files, envFiles } = await buildKeyOf(image);
 
+  const [secret] = await keptOutOfGit(files.path, envFiles);
+  if (secret !== undefined) {
+    const remedy = `add ${secret} to .dockerignore, or !${secret} if the image is to have it`;
+    throw new CommandFailedError(
+      escapeControls(`${label} could get the secrets of ${secret}, which git ignores: ${remedy}`),
+    );
+  }
   const problems = environment && (await findImageContextProblems(environment, units, files));
   if (problems?.length) throw new DirectoryError(problems);
 
   const stored = options.rebuild ? null : await findEarlierBuild(context, image, key, label);
   if (stored !== null) return { ...stored, downloads: [key] };
 
+  for (const path of envFiles) {
+    const warning = `warning: ${label} may get the secrets of ${path}: add that to .dockerignore`;
+    terminal.printError(escapeControls(warning));
+  }
   if (!options.mayBuild) {
     terminal.printError(escapeControls(`${name} will be built for ${image.platform}.`));
     return key;

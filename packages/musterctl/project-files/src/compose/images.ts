@@ -75,5 +75,9 @@ function readBuild(unit: UnitBuilder, build: ComposeValue) {
     const text = isNull(value) ? project.lookup(name) : textOf(value);
     if (text !== undefined) flags.push(`--build-arg=${name}=${text}`);
   }
+  const ignoreFile = join(context, '.dockerignore');
+  const ignored = project.exists(ignoreFile) ? project.read(ignoreFile).text : '';
+  if (project.exists(join(context, '.env')) && !/^[*/]*(?:\.env\*?|\.?\*)\s*$/m.test(ignored))
+    project.findings.warn(build, 'the image may get the secrets of .env: add it to .dockerignore');
   return { context, flags, platform: unit.get('platform')?.text };
 }

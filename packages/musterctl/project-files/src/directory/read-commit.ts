@@ -123,12 +123,6 @@ export async function listIgnoredByGit(folder: string): Promise<string[] | null>
   return ignored;
 }
 
-/** Returns the files below a folder that git tracks, or none if git cannot tell. */
-export async function listTrackedByGit(folder: string): Promise<string[]> {
-  const words = ['ls-files', '-z', '--recurse-submodules'];
-  return (await git(folder, words, listingLimitMs))?.split('\0') ?? [];
-}
-
 /** Checks if a `git status` entry is a change. Ignored files count only if muster reads them. */
 function isChange(entry: string): boolean {
   if (!entry.startsWith('!! ')) return entry !== '';
