@@ -7,18 +7,13 @@ import { describeFsError } from '@muster/core/runtime/file-problem';
 import { formatBytes } from '@muster/core/text/quantities';
 import type { FileChunkReader } from '../stream/pack.ts';
 import {
-  hasEmbeddedPrivateKey,
-  hasNpmToken,
-  hasResticPassword,
-  hasSecretVariable,
   hasWindowsShebang,
   isClusterBackup,
   isEnvFile,
   isLfsPointer,
-  isLoginFile,
-  isNamedEnvFile,
-  isPrivateKey,
+  libraryTest,
   maxSecretScanBytes,
+  secretKindOf,
 } from './content-checks.ts';
 import { foreignVenvProblem, platformOf, windowsLinkProblem } from './foreign-programs.ts';
 import type { ProgramFile } from './foreign-programs.ts';
@@ -63,6 +58,10 @@ interface Reading extends ReadBundleOptions {
   readonly programs: ProgramFile[];
 }
 
+interface ListedReading extends Reading {
+  readonly isInLibrary: (path: string) => boolean;
+}
+
 /**
  * Lists, checks and hashes a source. The same files give the same digest from any listing.
  * @throws {FileSourceError}
@@ -82,10 +81,12 @@ export async function readBundle(
     rules: await readRules(listing, refusals),
   };
   const listed = await listAll(reading);
+  const isInLibrary = libraryTest(listed);
   for (const entry of listed) {
     refusals.check(entry);
-    if (entry.type === 'file' && isEnvFile(listing.fileName ?? entry.path))
-      refuseSecret(entry, reading);
+    const name = listing.fileName ?? entry.path;
+    const isEnv = entry.type === 'file' && isEnvFile(name) && !isInLibrary(name);
+    if (isEnv && !reading.rules.isAllowed(name)) refusals.secret(entry.path);
   }
   refusals.assertNone();
   warnOfWindowsLinks(listed, options);
@@ -95,7 +96,7 @@ export async function readBundle(
   }
   const files = listed.filter(({ type }) => type === 'file');
   const read = await listing.open(files);
-  const entries = await hashFiles(files, read, reading);
+  const entries = await hashFiles(files, read, { ...reading, isInLibrary });
   if (listing.kind === 'disk') assertSame(listed, await listAll(reading), label);
   refusals.assertNone();
   for (const { type, path, target } of listed) {
@@ -169,7 +170,7 @@ let buffer: Buffer | undefined;
 async function hashFiles(
   files: readonly FileSourceEntry[],
   read: ChunkReader,
-  reading: Reading,
+  reading: ListedReading,
 ): Promise<ManifestEntry[]> {
   const { label, progress, refusals } = reading;
   const total = formatBytes(files.reduce((sum, { size }) => sum + size, 0));
@@ -226,33 +227,29 @@ function checkStart(file: FileSourceEntry, start: Uint8Array, reading: Reading):
   if (isClusterBackup(name, start) && !rules.isAllowed(name)) refusals.clusterBackup(file.path);
 }
 
-function checkContent(file: FileSourceEntry, content: Buffer, reading: Reading): void {
+function checkContent(file: FileSourceEntry, content: Buffer, reading: ListedReading): void {
   const { listing, rules, refusals, label, warn } = reading;
   const { path, isExecutable } = file;
   if (isLfsPointer(content)) return refusals.lfsPointer(path);
   if (reading.skipsTextChecks === true) return;
   const venvProblem = foreignVenvProblem(path, content);
   if (venvProblem !== null) warn(`${displayPath(label, path)} ${venvProblem}`);
-  if (isPrivateKey(path, content) || hasResticPassword(listing.fileName ?? path, content))
-    refuseSecret(file, reading);
-  else if (isExecutable && hasWindowsShebang(path, content))
+  if (reading.isInLibrary(path)) return;
+  if (isExecutable && hasWindowsShebang(content))
     warn(`${displayPath(label, path)} cannot run, because its lines end with CRLF: convert them`);
-  else if (rules.isAllowed(listing.fileName ?? path)) return;
-  else if (hasEmbeddedPrivateKey(path, content)) refusals.possibleSecret(path, 'has a private key');
-  else if (hasNpmToken(path, content) || isLoginFile(path))
-    refusals.possibleSecret(path, 'may have secrets');
-  else if (isNamedEnvFile(path))
-    refusals.possibleSecret(path, 'may have secrets', hasSecretVariable(content));
+  const name = listing.fileName ?? path;
+  const kind = secretKindOf(name, content);
+  if (kind === null || rules.isAllowed(name)) return;
+  if (kind === 'certain') refusals.secret(path);
+  else if (kind === 'key') refusals.possibleSecret(path, 'has a private key');
+  else if (listing.fileName === null)
+    refusals.possibleSecret(path, 'may have secrets', kind === 'login');
 }
 
 /** Names only the first, because pnpm makes thousands. */
 function warnOfWindowsLinks(listed: FileSourceEntry[], { label, warn }: ReadBundleOptions): void {
   const link = listed.find(({ target }) => windowsLinkProblem(target) !== null);
   if (link) warn(`${displayPath(label, link.path)} ${windowsLinkProblem(link.target)}`);
-}
-
-function refuseSecret({ path }: FileSourceEntry, { listing, rules, refusals }: Reading): void {
-  if (!rules.isAllowed(listing.fileName ?? path)) refusals.secret(path);
 }
 
 function assertSame(before: FileSourceEntry[], after: FileSourceEntry[], label: string): void {

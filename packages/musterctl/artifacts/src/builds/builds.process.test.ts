@@ -74,8 +74,8 @@ test('an .npmrc is a source, unless it has a token that .musterignore does not a
 
 test('a file of secrets among the sources is refused, unless git ignores it', async () => {
   write({ 'prod.env': 'TOKEN=abc' });
-  const err = expect.stringContaining('prod.env may have secrets');
-  expect(await run('plan shop/units')).toMatchObject({ status: 1, err });
+  const { status, err } = await run('plan shop/units');
+  expect([status, err.match(/prod\.env may have secrets/g)?.length]).toEqual([1, 1]);
   write({ '.gitignore': 'prod.env\n' });
   await key();
 });

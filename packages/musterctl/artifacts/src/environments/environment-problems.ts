@@ -16,7 +16,7 @@ import {
   fixedPortsOf,
   hostPathsOf,
 } from '@muster/project-files/environments/unit-resources';
-import { isInLibrary } from '@muster/files/sources/content-checks';
+import { libraryTest } from '@muster/files/sources/content-checks';
 import type { XFilesDigestWriter } from '../files/files-resolver.ts';
 import { displayPath } from '../files/local-bundle.ts';
 import type { LocalBundle } from '../files/local-bundle.ts';
@@ -222,6 +222,7 @@ async function fileFindings(
 ): Promise<Finding[]> {
   const top = isAbsolute(path) ? relative('.', path) || '.' : path;
   const findings: Finding[] = [];
+  const isInLibrary = libraryTest(entries);
   for (const entry of entries) {
     if (isInLibrary(entry.path) || entry.path.endsWith('.md')) continue;
     const text = entry.type === 'link' ? entry.target : await readCode(entry);

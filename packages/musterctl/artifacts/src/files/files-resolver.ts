@@ -47,8 +47,10 @@ export class XFilesDigestWriter {
     return [...this.#problems.values()];
   }
 
+  /** A file of secrets gets a warning when it is read, and may then be refused in the same words. */
   get warnings(): readonly DirectoryProblem[] {
-    return [...this.#warnings.values()];
+    const refused = new Set(this.problems.map(({ message }) => message));
+    return [...this.#warnings.values()].filter(({ message }) => !refused.has(message));
   }
 
   async unit(unit: DirectoryUnit): Promise<DirectoryUnit> {
@@ -71,7 +73,8 @@ export class XFilesDigestWriter {
 
   /** Prints the warnings. @throws {DirectoryError} if a source was refused */
   finish(): LocalBundles {
-    for (const line of this.#warnings.keys()) this.#options.terminal.printError(`warning: ${line}`);
+    for (const warning of this.warnings)
+      this.#options.terminal.printError(`warning: ${formatProblem(warning)}`);
     if (this.#problems.size > 0) throw new DirectoryError(this.problems);
     return this.#bundles;
   }
