@@ -1,14 +1,13 @@
 import { createHash } from 'node:crypto';
 import { existsSync, lstatSync, readFileSync } from 'node:fs';
-import { dirname, join, posix } from 'node:path';
+import { dirname, join, posix, resolve } from 'node:path';
+import type { ImageBuild } from '@muster/project-files/compose/images';
 import {
   compareByCodeUnit,
   hasUnitType,
   musterYamlFileName,
 } from '@muster/project-files/directory/file-names';
-import { listIgnoredByGit } from '@muster/project-files/directory/read-commit';
 import type { ScannedEntry, ScannedFiles } from '../environments/environment-problems.ts';
-import { isEnvFile } from '@muster/files/sources/content-checks';
 import { listDiskSource } from '../files/disk-listing.ts';
 import { isFinderMetadata } from '@muster/files/sources/ignore-rules';
 import { parseDockerignore } from './dockerignore.ts';
@@ -18,8 +17,6 @@ export const dockerfileNames = ['Dockerfile', 'Containerfile'];
 export interface BuildContext {
   readonly hash: string;
   readonly files: ScannedFiles;
-  /** The files such as `.env` that the Dockerfile can copy, unless `.dockerignore` has `!NAME`. */
-  readonly envFiles: readonly string[];
 }
 
 /**
@@ -43,11 +40,7 @@ export async function hashBuildContext(dockerfile: string): Promise<BuildContext
   const files = entries.flatMap((entry): ScannedEntry | [] =>
     entry.type === 'file' ? { ...entry, type: 'file', read: () => read(entry) } : [],
   );
-  const allowed = ignoreTexts.flatMap((text) => text.split(/\r?\n/));
-  const envFiles = files
-    .map(({ path }) => path)
-    .filter((path) => isEnvFile(path) && !allowed.includes(`!${path}`));
-  return { hash: sum.digest('hex'), files: { path: context, entries: files }, envFiles };
+  return { hash: sum.digest('hex'), files: { path: context, entries: files } };
 }
 
 /** Hashes the files at and below a path of a context. With a link among them, all files count. */
@@ -69,15 +62,22 @@ export async function hashMountedFiles(
   return sum.digest('hex');
 }
 
-function listContext(dockerfile: string, context: string, isSkipped: (path: string) => boolean) {
-  const ignoreTexts = readIgnoreFiles(dockerfile, context);
+/** Lists the entries of a context that neither `isSkipped` nor the ignore files leave out. */
+export function listContext(
+  dockerfile: string,
+  context: string,
+  isSkipped: (path: string, isFolder: boolean) => boolean,
+) {
+  const ignoreTexts = findIgnoreFiles(dockerfile, context).map((path) =>
+    readFileSync(path, 'utf8'),
+  );
   const ignores = ignoreTexts.map(parseDockerignore);
   // Docker and podman prefer different ignore files, so all of them have to agree.
   const isIgnored = (path: string, isFolder: boolean): boolean =>
     ignores.length > 0 && ignores.every((each) => each(path, isFolder));
   const listing = listDiskSource(context);
   const entries = [
-    ...listing.list((path, isFolder) => isSkipped(path) || isIgnored(path, isFolder)),
+    ...listing.list((path, isFolder) => isSkipped(path, isFolder) || isIgnored(path, isFolder)),
   ]
     .filter(({ path }) => !isIgnored(path, false))
     .filter(({ path }) => !existsSync(join(context, path, musterYamlFileName)))
@@ -104,20 +104,17 @@ function isNoInput(context: string, path: string): boolean {
   return posix.basename(path) === '.git' || isFinderMetadata(path) || isProjectFile(context, path);
 }
 
-/** Returns those of the context's files that git ignores, which are likely to have real secrets. */
-export async function keptOutOfGit(context: string, paths: readonly string[]): Promise<string[]> {
-  const ignored = paths.length === 0 ? [] : ((await listIgnoredByGit(context)) ?? []);
-  return paths.filter((path) =>
-    ignored.some((each) => each === path || (each.endsWith('/') && path.startsWith(each))),
-  );
+export function readBuildFlags({ context, flags }: Pick<ImageBuild, 'context' | 'flags'>) {
+  const valuesOf = (name: string): string[] =>
+    flags.flatMap((flag) => (flag.startsWith(`--${name}=`) ? flag.slice(name.length + 3) : []));
+  const dockerfile = resolve(context, valuesOf('file')[0] ?? 'Dockerfile');
+  return { dockerfile, target: valuesOf('target')[0] ?? null, args: valuesOf('build-arg') };
 }
 
-function readIgnoreFiles(dockerfile: string, context: string): string[] {
-  return ['.dockerignore', '.containerignore'].flatMap((name) => {
-    const paths = [dockerfile + name, join(context, name)];
-    const found = paths.find((path) => existsSync(path));
-    return found === undefined ? [] : readFileSync(found, 'utf8');
-  });
+export function findIgnoreFiles(dockerfile: string, context: string): string[] {
+  return ['.dockerignore', '.containerignore'].flatMap(
+    (name) => [dockerfile + name, join(context, name)].find((path) => existsSync(path)) ?? [],
+  );
 }
 
 /** Whether this is a muster.yaml, or a unit file or a folder of drop-ins beside one. */

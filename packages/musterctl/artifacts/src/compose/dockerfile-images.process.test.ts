@@ -104,28 +104,65 @@ test('sync names the key that it needs, and apply marks a commit whose context h
   expect((await run('rollout', 'history', 'app')).out).toContain('-dirty');
 });
 
-test('a failed build stores nothing, and a .env in the context gets a warning', async () => {
-  put({ Dockerfile: 'FAIL', '.env.production': 'KEY=sword' });
+test('a failed build stores nothing', async () => {
+  put({ Dockerfile: 'FAIL' });
   expect(await apply()).toMatchObject({
     status: 1,
-    err: expect.stringMatching(/secrets of \.env.*podman build failed/s),
+    err: expect.stringContaining('podman build failed'),
   });
   expect((await createApiClient({ endpoint: cli().socket }).projects()).projects).toEqual([]);
 });
 
-test('a .env that git ignores is refused until .dockerignore decides on it', async () => {
-  put({ '.env.production': 'KEY=sword', '.gitignore': '.env*\n' });
-  execFileSync('git', ['init', '-q'], { cwd: `${cli().dir}/app` });
-  expect(await apply()).toMatchObject({
-    status: 1,
-    err: expect.stringContaining('add .env.production to .dockerignore'),
-  });
+const refused = {
+  status: 1,
+  err: expect.stringMatching(/private files.*\n.*\.env\n.*app\/\.dockerignore, or as !NAME/),
+};
+const git = (...words: string[]) => execFileSync('git', words, { cwd: `${cli().dir}/app` });
+
+test('a private file is refused until .dockerignore decides on it', async () => {
+  put({ '.env': 'KEY=sword' });
+  expect(await plan()).toMatchObject(refused);
+  expect(await apply()).toMatchObject(refused);
   expect(builds()).toEqual([]);
 
-  for (const line of ['.env.production', '!.env.production']) {
+  for (const line of ['.env', '!.env']) {
     put({ '.dockerignore': `${line}\n` });
     expect(await plan()).toMatchObject({ status: 4 });
   }
+});
+
+test('an image that is built already is not refused', async () => {
+  put({ '.env': 'KEY=sword' });
+  git('init', '-q');
+  git('add', '.env');
+  expect(await apply()).toMatchObject({ status: 0 });
+  git('rm', '--cached', '.env');
+  expect(await plan()).toMatchObject({ status: 0 });
+  put({ 'main.rb': 'two' });
+  expect(await plan()).toMatchObject(refused);
+});
+
+test("a Compose service's private file is refused, unless the cluster has that image", async () => {
+  // Compose builds each time, and relies on the builder's cache to get the same image.
+  writeFileSync(`${cli().dir}/podman`, podman.replace('wc -l <"$HOME/builds"', 'cat main.rb'));
+  put({ 'compose.yaml': 'name: app\nservices: { web: { build: . } }', '.env': 'KEY=sword' });
+  const planCompose = () => run('plan', '--adopt', 'app/compose.yaml');
+  expect(await planCompose()).toMatchObject(refused);
+  expect(builds()).toEqual([]);
+
+  git('init', '-q');
+  git('add', '.env');
+  expect(await run('apply', '--yes', '--no-block', 'app/compose.yaml')).toMatchObject({
+    status: 0,
+  });
+  // This cluster has no leader that would store the project's target.
+  const { files } = (await cli().cluster.units.cluster()).snapshot();
+  const target = [...files.values()].find((text) => text.includes('Keeps the services')) ?? '';
+  await run('submit', cli().unitFile('app-compose.target', target));
+  git('rm', '--cached', '.env');
+  expect(await planCompose()).toMatchObject({ status: 0 });
+  put({ 'main.rb': 'two' });
+  expect(await planCompose()).toMatchObject(refused);
 });
 
 test('a file that becomes readable changes the image, and a new layer does not', async () => {

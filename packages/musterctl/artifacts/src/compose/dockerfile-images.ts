@@ -15,11 +15,12 @@ import type { FileSourceLocator } from '@muster/files/sources/listing';
 import { readBundle } from '@muster/files/sources/read-bundle';
 import { FileSourceReader } from '../files/source-reader.ts';
 import { TransferProgress } from '@muster/cli-base/output/transfer-progress';
-import { hashBuildContext, keptOutOfGit } from './build-context.ts';
+import { hashBuildContext } from './build-context.ts';
 import { buildImages, clusterPlatform } from './build-images.ts';
 import { replaceBuildLines } from './dockerfile-lines.ts';
 import type { WantedImage } from './dockerfile-lines.ts';
 import { warnOfUnexposedPorts } from './exposed-ports.ts';
+import { describePrivateFiles } from './private-files.ts';
 
 interface DockerfileOptions {
   /** Set if the units come from a commit. */
@@ -73,31 +74,22 @@ async function provideImage(
   const { terminal } = context;
   const name = image.displayName;
   const label = `the image of ${name}`;
-  const { key, files, envFiles } = await buildKeyOf(image);
+  const { key, files } = await buildKeyOf(image);
 
-  const [secret] = await keptOutOfGit(files.path, envFiles);
-  if (secret !== undefined) {
-    const remedy = `add ${secret} to .dockerignore, or !${secret} if the image is to have it`;
-    throw new CommandFailedError(
-      escapeControls(`${label} could get the secrets of ${secret}, which git ignores: ${remedy}`),
-    );
-  }
   const problems = environment && (await findImageContextProblems(environment, units, files));
   if (problems?.length) throw new DirectoryError(problems);
 
   const stored = options.rebuild ? null : await findEarlierBuild(context, image, key, label);
   if (stored !== null) return { ...stored, downloads: [key] };
 
-  for (const path of envFiles) {
-    const warning = `warning: ${label} may get the secrets of ${path}: add that to .dockerignore`;
-    terminal.printError(escapeControls(warning));
-  }
+  const flags = [`--file=./${basename(name)}`];
+  const refusal = await describePrivateFiles(name, { context: files.path, flags });
+  if (refusal !== null) throw new CommandFailedError(refusal);
   if (!options.mayBuild) {
     terminal.printError(escapeControls(`${name} will be built for ${image.platform}.`));
     return key;
   }
 
-  const flags = [`--file=./${basename(name)}`];
   if (options.rebuild) flags.push('--no-cache', ...(options.pull ? ['--pull'] : []));
   // The name becomes the image's tag on this computer.
   const service = name.slice(-100).match(/\w+/g)?.join('-') ?? 'image';

@@ -1,10 +1,10 @@
 import { isUtf8 } from 'node:buffer';
 import { hash, randomUUID } from 'node:crypto';
 import { copyFileSync, existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
-import { basename, join, resolve } from 'node:path';
+import { basename, join } from 'node:path';
 import type { ImageBuild } from '@muster/project-files/compose/images';
 import { withCacheArguments } from '@muster/project-files/dockerfile/cache-arguments';
-import { hashMountedFiles } from './build-context.ts';
+import { hashMountedFiles, readBuildFlags } from './build-context.ts';
 
 const uniqueArgument = 'MUSTER_CONTEXT';
 
@@ -16,14 +16,12 @@ export async function flagsForPodman(
   { context, flags }: Pick<ImageBuild, 'context' | 'flags'>,
   folder: string,
 ): Promise<readonly string[]> {
-  const valuesOf = (name: string): string[] =>
-    flags.flatMap((flag) => (flag.startsWith(`--${name}=`) ? flag.slice(name.length + 3) : []));
-  const dockerfile = resolve(context, valuesOf('file')[0] ?? 'Dockerfile');
+  const { dockerfile, target, args } = readBuildFlags({ context, flags });
   const bytes = readFileSync(dockerfile);
   const encoding = isUtf8(bytes) ? 'utf8' : 'latin1';
   const original = bytes.toString(encoding);
   const rewrite = (filesAt: (path: string) => unknown, unique = uniqueArgument): string =>
-    withCacheArguments(original, valuesOf('target')[0] ?? null, {
+    withCacheArguments(original, target, {
       filesAt,
       uniqueArgument: unique,
     });
@@ -37,7 +35,6 @@ export async function flagsForPodman(
   for (const path of mounted.keys()) mounted.set(path, await hashOf(path));
 
   // Compose builds at each apply, where a value that differs in each build would restart the service.
-  const args = valuesOf('build-arg');
   const inputs = draft.includes(uniqueArgument) ? [await hashOf('.'), args, [...mounted]] : [];
   let text = rewrite(
     (path) => mounted.get(path),

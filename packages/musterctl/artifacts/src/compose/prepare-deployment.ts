@@ -14,8 +14,12 @@ import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { diskSourceLocator, listDiskSource } from '../files/disk-listing.ts';
 import type { FileSourceLocator } from '@muster/files/sources/listing';
+import { readBundle } from '@muster/files/sources/read-bundle';
+import { TransferProgress } from '@muster/cli-base/output/transfer-progress';
+import { FileSourceReader } from '../files/source-reader.ts';
 import { confirm } from '@muster/cli-base/output/confirm';
 import { buildImages } from './build-images.ts';
+import { describePrivateFiles } from './private-files.ts';
 import { UnitImages } from './unit-images.ts';
 import type { PullOptions } from './unit-images.ts';
 
@@ -51,7 +55,7 @@ export async function prepareComposeDeployment(
   if (facts.hasSameSecrets && reading.directory.problems.length > 0) reading = read(facts);
   assertValid(reading.directory);
   if (isNameGuessed) await confirmName(context, project, options);
-  const built = await buildImages(context, project, reading.directory.translation.builds);
+  const built = await buildWithoutPrivateFiles(context, reading.directory, deployed.size > 0);
   await images.choosePins(reading.selected, composeTargetName(prefix + project));
   const imageVolumes = await inspectImages(images, reading, built.volumes, options);
   if (imageVolumes.size > 0) reading = read({ ...facts, imageVolumes });
@@ -75,6 +79,32 @@ export async function prepareComposeDeployment(
     composeVariables: [...translation.project.variableNames],
     origin: composeSourceLocator(translation, options.origin, built.folders),
   };
+}
+
+/** A deployed project is built before it is refused, to see whether the cluster has that image already. */
+async function buildWithoutPrivateFiles(
+  context: CommandContext,
+  { project, translation: { builds } }: ComposeDirectory,
+  isDeployed: boolean,
+) {
+  const { terminal, connect } = context;
+  const reader = new FileSourceReader({ terminal, connect, isProject: true });
+  const built = isDeployed ? await buildImages(context, project, builds) : null;
+  const isStored = async (folder: string | undefined): Promise<boolean> => {
+    if (folder === undefined) return false;
+    const progress = new TransferProgress(terminal);
+    const reading = { label: 'the image', progress, warn: () => {} };
+    const image = await readBundle(listDiskSource(folder), reading).finally(() => progress.close());
+    return (await reader.storedBundles()).some(({ digest }) => digest === image.manifest.digest);
+  };
+  const refusals: string[] = [];
+  for (const build of builds) {
+    const refusal = await describePrivateFiles(build.service, build);
+    if (refusal !== null && !(await isStored(built?.folders.get(build.source))))
+      refusals.push(refusal);
+  }
+  if (refusals.length > 0) throw new CommandFailedError(refusals.join('\n'));
+  return built ?? buildImages(context, project, builds);
 }
 
 /** The name of a secret stands for its value, so the deployed files show whether one has changed. */

@@ -40,7 +40,7 @@ export function addImage(unit: UnitBuilder, mode: BuildMode): ImageBuild | undef
     unit.add(build ?? unit.definition, 'Container', { Image });
     if (build && mode === 'refuse')
       refuse(build, 'sync builds nothing: push the image and name it, or use "musterctl apply"');
-    return build && { service, source, ...readBuild(unit, build) };
+    return build && { service, source, ...readBuild(unit, build, mode) };
   }
   if (!image) refuse(unit.definition, `${unit.name} needs "image" or "build"`);
   const reference = /^[a-z0-9][\w.:/@-]*(?<![:/@])$/i;
@@ -56,7 +56,7 @@ export function addImage(unit: UnitBuilder, mode: BuildMode): ImageBuild | undef
   return undefined;
 }
 
-function readBuild(unit: UnitBuilder, build: ComposeValue) {
+function readBuild(unit: UnitBuilder, build: ComposeValue, mode: BuildMode) {
   const { project } = unit;
   const keys = ['context', 'dockerfile', 'target', 'network', 'args', 'no_cache', 'pull'] as const;
   const fields = project.findings.fields(build, keys);
@@ -77,7 +77,9 @@ function readBuild(unit: UnitBuilder, build: ComposeValue) {
   }
   const ignoreFile = join(context, '.dockerignore');
   const ignored = project.exists(ignoreFile) ? project.read(ignoreFile).text : '';
-  if (project.exists(join(context, '.env')) && !/^[*/]*(?:\.env\*?|\.?\*)\s*$/m.test(ignored))
+  const isDecided = /^!?[*/]*(?:\.env\*?|\.?\*)\s*$/m.test(ignored);
+  // `plan` and `apply` look at all files that the Dockerfile copies.
+  if (mode === 'check' && project.exists(join(context, '.env')) && !isDecided)
     project.findings.warn(build, 'the image may get the secrets of .env: add it to .dockerignore');
   return { context, flags, platform: unit.get('platform')?.text };
 }

@@ -123,6 +123,12 @@ export async function listIgnoredByGit(folder: string): Promise<string[] | null>
   return ignored;
 }
 
+/** Returns the files below a folder that git tracks. Null if git is missing or fails. */
+export async function listTrackedByGit(folder: string): Promise<string[] | null> {
+  const words = ['ls-files', '-z', '--recurse-submodules'];
+  return (await git(folder, words, listingLimitMs))?.split('\0') ?? null;
+}
+
 /** Checks if a `git status` entry is a change. Ignored files count only if muster reads them. */
 function isChange(entry: string): boolean {
   if (!entry.startsWith('!! ')) return entry !== '';

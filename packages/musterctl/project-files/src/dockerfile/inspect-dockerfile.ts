@@ -40,6 +40,36 @@ export function inspectDockerfile(text: string, target: string | null): Dockerfi
   };
 }
 
+/**
+ * Returns the paths and globs that COPY and ADD may take from the context. A variable without a
+ * known value becomes `*`.
+ * @param args - the build arguments, each as `NAME=VALUE`
+ */
+export function findCopiedPaths(
+  text: string,
+  target: string | null,
+  args: readonly string[],
+): string[] {
+  const values = new Map<string, string>();
+  const expand = (word: string): string =>
+    word.replace(
+      /\$(\w+)|\$\{(\w+)(?::?-([^}]*))?[^}]*\}/g,
+      (_, bare?: string, name?: string, fallback?: string) =>
+        values.get(bare ?? name ?? '') ?? fallback ?? '*',
+    );
+  return findNeededStages(text, target).possible.flatMap((instruction) => {
+    const { keyword, rest } = instruction;
+    if (keyword === 'COPY' || keyword === 'ADD')
+      return sourcesOf(instruction).map((path) => contextPathOf(expand(path)));
+    for (const word of keyword === 'ARG' || keyword === 'ENV' ? argumentsOf(rest) : []) {
+      const name = word.replace(/=.*/s, '');
+      const setting = args.find((each) => each.startsWith(`${name}=`)) ?? word;
+      if (setting !== name) values.set(name, expand(setting.slice(name.length + 1)));
+    }
+    return [];
+  });
+}
+
 function sourcesOf(instruction: DockerfileInstruction): string[] {
   const { keyword, rest } = instruction;
   if (keyword === 'COPY' || keyword === 'ADD') {
