@@ -14,12 +14,25 @@ const ofSystemd = [
   'ProtectSystem ProtectHome ReadOnlyPaths InaccessiblePaths RestrictAddressFamilies',
   'PrivateTmp PrivateDevices PrivateNetwork',
 ].flatMap((line) => line.split(' '));
-const protective = [...ofFleet, ...ofSystemd];
-/** Two edits lead from a short name to other real options, as from `User` to `UserNS`. */
-const long = protective.filter(({ length }) => length > 5);
+const ofPodman = ['User', 'NoNewPrivileges', 'ReadOnly', 'DropCapability', 'SeccompProfile'];
+
+/** Lists the sections in which a protective option has an effect, beginning with the usual one. */
+function sectionsOf(name: string, isContainer: boolean): string[] {
+  if (ofFleet.includes(name)) return [fleetSection];
+  return [
+    ...(isContainer && ofPodman.includes(name) ? ['Container'] : []),
+    ...(ofSystemd.includes(name) ? ['Service', 'Socket', 'Mount', 'Swap'] : []),
+    ...(name === 'IPAddressDeny' ? ['Slice', 'Scope'] : []),
+    ...(name === 'User' ? ['Volume'] : []),
+  ];
+}
 
 /** Describes each protective option that has no effect, because it is misspelt or misplaced. */
 export function ignoredProtections({ options }: UnitFile): string[] {
+  const isContainer = options.some(({ section }) => section === 'Container');
+  const protective = [...ofFleet, ...ofSystemd, ...(isContainer ? ofPodman : [])];
+  // Two edits lead from a short name to other real options, as from `User` to `UserNS`.
+  const long = protective.filter(({ length }) => length > 5);
   const problems = options.flatMap((option) => {
     const { section, name, value } = option;
     const isOfFleet = section === fleetSection || isMisspeltFleetSection(section);
@@ -28,12 +41,12 @@ export function ignoredProtections({ options }: UnitFile): string[] {
     if (section === fleetSection && fleetOptions.some((known) => known === name)) return [];
     const meant = closestWordWithin(name, protective, 1) ?? closestWordWithin(name, long, 2);
     if (meant === null) return [];
-    const home = ofFleet.includes(meant) ? fleetSection : 'Service';
-    // Sockets, mounts and containers have such options too.
-    const runsPrograms = !isOfFleet && !/^(?:Unit|Install|Timer|Path)$/.test(section);
-    if (home === 'Service' && name === meant && runsPrograms) return [];
-    const [known] = home === fleetSection ? unknownOptionWarnings({ options: [option] }) : [];
-    return known ?? `${name} in [${section}] has no effect: write ${meant}= below a line [${home}]`;
+    const homes = sectionsOf(meant, isContainer);
+    const [known] = homes[0] === fleetSection ? unknownOptionWarnings({ options: [option] }) : [];
+    if (known !== undefined) return known;
+    const ignored = `${name} in [${section}] has no effect`;
+    if (!homes.includes(section)) return `${ignored}: write ${meant}= below a line [${homes[0]}]`;
+    return name === meant ? [] : `${ignored} (did you mean ${meant}=?)`;
   });
   return unique(problems);
 }
