@@ -34,24 +34,25 @@ export function openPortHarms(snapshot: ClusterSnapshot, written: readonly Named
     if (!unit.text.includes('\nPublishPort=')) return [];
     const stored = snapshot.units.get(unit.name) ?? snapshot.units.get(templateOrName(unit.name));
     const before = snapshot.files.get(stored?.hash ?? '') ?? '';
-    if (isCompose(unit.text)) return databaseHarms(snapshot, unit, before);
-    return snapshot.firewall?.isOn === true ? unknownPortHarms(unit, before) : [];
+    if (isCompose(unit.text)) return snapshot.firewall?.isOn ? [] : unclosedPortHarms(unit, before);
+    return snapshot.firewall?.isOn ? unknownPortHarms(unit, before) : [];
   });
 }
 
-function databaseHarms(snapshot: ClusterSnapshot, unit: NamedFile, before: string): Harm[] {
-  const { open, closed } = firewallPortsOf(unit.name, before);
-  const deployed = new Set([...open, ...closed].map(portWord));
-  const listed = firewallPortsOf(unit.name, unit.text).open.map(portWord);
-  const added = exposedDatabasePorts(snapshot, unit).flatMap(({ database, port }) =>
-    port === null || deployed.has(port) || listed.includes(port) ? [] : { database, port },
-  );
+/** Finds the ports that only look closed: new ones of databases, and those that the file newly closes. */
+function unclosedPortHarms({ name, text }: NamedFile, before: string): Harm[] {
+  const [was, now] = [firewallPortsOf(name, before), firewallPortsOf(name, text)];
+  const [wasOpen, wasClosed] = [new Set(was.open.map(portWord)), new Set(was.closed.map(portWord))];
+  const file = tryParseUnitFile(text) ?? { options: [] };
+  const added = now.closed
+    .map((claim) => ({ port: portWord(claim), database: databaseBehind(file, claim.option) }))
+    .filter(({ port, database }) => !wasClosed.has(port) && (database ?? wasOpen.has(port)));
   const [first] = added;
   if (first === undefined) return [];
   const ports = added.map(({ port }) => port);
-  const message = `without the firewall, anyone could reach ${first.database} at port ${ports.join(', ')}: remove that from "ports" if only this project needs it, begin it with 127.0.0.1:, or run "musterctl cluster set firewall=on"`;
-  const consent = `"PublicPorts: ${[...listed, ...ports].join(' ')}"`;
-  return [{ unit: unit.name, message, consent, place: "the service's x-muster" }];
+  const message = `without the firewall, anyone could reach ${first.database ?? 'it'} at port ${ports.join(', ')}: remove that from "ports" if only this project needs it, begin it with 127.0.0.1:, or run "musterctl cluster set firewall=on"`;
+  const consent = `"PublicPorts: ${[...now.open.map(portWord), ...ports].join(' ')}"`;
+  return [{ unit: name, message, consent, place: "the service's x-muster" }];
 }
 
 /** A line with an address says who may connect. A template's specifiers are judged in its instances. */

@@ -25,6 +25,9 @@ const databases: readonly (readonly [name: string, images: RegExp, ...ports: num
   ['ZooKeeper', /\/zookeeper$/, 2181],
 ];
 
+/** These web applications listen on a port of that table. */
+const webApplications = /\/(?:ocis|opencloud)(?:-rolling)?$/;
+
 /**
  * Names the database or cache behind a container's published port. All ports of a known image count.
  * @param published - a value or a line of `PublishPort=`
@@ -32,6 +35,7 @@ const databases: readonly (readonly [name: string, images: RegExp, ...ports: num
 export function databaseBehind(file: UnitFile, published: string): string | undefined {
   const image = optionValues(file, 'Container', 'Image').at(-1) ?? '';
   const repository = image.replace(/[:@][^/]*$/, '');
+  if (webApplications.test(repository)) return undefined;
   const target = Number.parseInt(published.replace(/.*[:=]/, ''), 10);
   return databases.find(
     ([, images, ...ports]) => images.test(repository) || ports.includes(target),

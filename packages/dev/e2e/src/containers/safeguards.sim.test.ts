@@ -211,8 +211,12 @@ describe('ports that outsiders would reach', () => {
   test('a database that 0.7.0 has opened is a problem until its file decides', async () => {
     await cluster.apply({ units: [redis('PublicPorts=6379')] });
     expect(await exposed()).toMatchObject([{ title: has('Redis of db.service is open') }]);
-    await cluster.apply({ units: [redis('PublicPorts=')] });
+    expect(await refusals('shop', redis('PublicPorts=6379\nDrainSec=1'))).toEqual([]);
+    expect(await refusals('shop', redis('PublicPorts='))).toEqual([has('firewall=on')]);
+    await cluster.apply({ units: [redis('PublicPorts=')], force: true });
+    expect(await refusals('shop', redis('PublicPorts=\nDrainSec=1'))).toEqual([]);
     expect(await exposed()).toMatchObject([{ remedy: has('firewall=on') }]);
+    expect(await exposed()).not.toMatchObject([{ remedy: has("PublicPorts: ''") }]);
     await turnFirewallOn();
     expect(await exposed()).toEqual([]);
     for (const [fleet, count] of [
@@ -222,6 +226,15 @@ describe('ports that outsiders would reach', () => {
       await cluster.apply({ units: [redis(`${fleet}\nPublicPorts=6379`)] });
       expect(await exposed()).toHaveLength(count);
     }
+  });
+
+  test('no port of a Compose file is newly closed without the firewall', async () => {
+    const web = (fleet: string) =>
+      unit('web', 'PublishPort=81:80\n[X-Compose]\nService=web', fleet);
+    await cluster.apply({ units: [web('PublicPorts=81')] });
+    expect(await refusals('shop', web('PublicPorts='))).toEqual([has('"PublicPorts: 81"')]);
+    await turnFirewallOn();
+    expect(await refusals('shop', web('PublicPorts='))).toEqual([]);
   });
 
   test('with the firewall, a new random port needs an address', async () => {
