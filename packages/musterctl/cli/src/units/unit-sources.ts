@@ -1,4 +1,4 @@
-import { existsSync, statSync } from 'node:fs';
+import { readdirSync, statSync } from 'node:fs';
 import type { Stats } from 'node:fs';
 import path from 'node:path';
 import {
@@ -100,7 +100,8 @@ export function unreadDropIns(sources: readonly UnitArgumentSource[]): string[] 
     return merged.has(template.path) ? [ofInstance] : [template.path, ofInstance];
   });
   return [...new Set(files)]
-    .filter((file) => existsSync(`${file}.d`))
+    .filter((file) => readStats(`${file}.d`)?.isDirectory())
+    .filter((file) => readdirSync(`${file}.d`).some((name) => !name.startsWith('.')))
     .map(
       (file) =>
         `${file}.d is not read: drop-ins count only if you name the directory ${path.dirname(file)}/`,

@@ -98,6 +98,11 @@ test('a file is not stored without its drop-ins, but a stored unit starts', asyn
   expect(await cli().musterctl('start', '--replace', 'a/web@1')).toMatchObject(refused);
 });
 
+test('an empty directory of drop-ins is no obstacle', async () => {
+  writeFiles(cli().dir, { 'x.service': simple, 'x.service.d/.gitkeep': '' });
+  expect(await cli().musterctl('submit', 'x.service')).toMatchObject({ status: 0, err: '' });
+});
+
 test('start refuses a directory with a misnamed drop-in', async () => {
   writeFiles(cli().dir, { 'a/job.d/1.conf': '[X-Fleet]\nSticky=yes\n' });
   const err = expect.stringContaining('rename it to job.service.d');
