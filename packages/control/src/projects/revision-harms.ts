@@ -27,10 +27,14 @@ function contentOf({ next, wanted }: RevisionDraft): UnitsWithFiles {
   return { units: next.units, files: wanted.files };
 }
 
-/** A file of an earlier revision only warns, because reverting a commit is how a sync rolls back. */
-export function hasEarlierFile({ snapshot, project, next }: RevisionDraft, unit: string): boolean {
+function earlierFilesOf({ snapshot, project }: RevisionDraft, unit: string): string[] {
   const earlier = [...(snapshot.projectRevisions.get(project.name)?.values() ?? [])];
-  return earlier.some(({ units }) => units.get(unit)?.hash === next.units.get(unit)?.hash);
+  return earlier.flatMap(({ units }) => units.get(unit)?.hash ?? []);
+}
+
+/** A file of an earlier revision only warns, because reverting a commit is how a sync rolls back. */
+export function hasEarlierFile(draft: RevisionDraft, unit: string): boolean {
+  return earlierFilesOf(draft, unit).includes(draft.next.units.get(unit)?.hash ?? '');
 }
 
 export function changedDirectoryHarms(draft: RevisionDraft): Harm[] {
@@ -164,5 +168,6 @@ export function unappliedQuadletHarms(draft: RevisionDraft): Harm[] {
 /** A dropped unit counts even if it is not pruned, because a new one may be its successor. */
 export function openedRouteHarms(draft: RevisionDraft): Harm[] {
   const destroyed = [...draft.next.dropped.keys()].filter((unit) => draft.last?.units.has(unit));
-  return lostDirectiveHarms(draft.snapshot, routeCheckInputOfRevision({ ...draft, destroyed }));
+  const change = routeCheckInputOfRevision({ ...draft, destroyed });
+  return lostDirectiveHarms(draft.snapshot, change, (unit) => earlierFilesOf(draft, unit));
 }

@@ -130,11 +130,31 @@ describe('the directives of a host', () => {
     ]);
   });
 
+  test('cause only a warning on the way back to a route that the unit had', async () => {
+    await cluster.apply({ units: [web('Route=b.test')], force: true });
+    await cluster.apply({ units: [web('Route=c.test\nRouteAllow=10.0.0.0/8')] });
+    await cluster.apply({ units: [web('Route=a.test')] });
+    for (const unit of [web('Route=b.test'), web('Route=b.test\nDrainSec=1')]) {
+      expect(await refusals({ units: [unit] })).toEqual([]);
+      expect(await warnings({ units: [unit] }, /does not apply/)).toEqual([lost]);
+    }
+    const units = [web('Route=b.test\nRoute=c.test')];
+    expect(await refusals({ units })).toEqual([has('does not apply to c.test')]);
+  });
+
   test('block no later change of a host that lacks them', async () => {
     const both = 'Route=a.test\nRoute=b.test';
     await cluster.apply({ units: [web(both)], force: true });
     expect(await refusals({ units: [web(`${both}\nDrainSec=1`)] })).toEqual([]);
   });
+});
+
+test('a misspelt option blocks no return to an earlier file', async () => {
+  const units = [service('web', 'v1', 'Stiky=yes')];
+  expect(await refusals({ units })).toEqual([has('Sticky')]);
+  await cluster.apply({ units, force: true });
+  await cluster.apply({ units: [service('web')] });
+  expect(await refusals({ units })).toEqual([]);
 });
 
 describe('a plan names', () => {

@@ -220,6 +220,7 @@ export async function buildDesiredProject(
     ...(origin && { origin }),
     ...(builtImages && { builtImages }),
     isProject: true,
+    project,
     force: options.force === true,
   };
   const named = { ...directory, project };
