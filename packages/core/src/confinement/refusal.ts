@@ -1,3 +1,4 @@
+import { firstWordOnly, mayHoldSecret } from '../text/hide-credentials.ts';
 import { escapeControls } from '../text/printable.ts';
 import type { UnitOption } from '../unit-file/parser.ts';
 
@@ -39,7 +40,8 @@ export function confinementLineRefusal(
   { line, ...option }: UnitOption & { readonly line: number },
   [code, phrase]: ConfinementViolation,
 ): ConfinementRefusal {
-  const written = `${option.name}=${option.value.replaceAll('\\\n', ' ')}`;
+  const value = mayHoldSecret(option.name) ? firstWordOnly(option.value) : option.value;
+  const written = `${option.name}=${value.replaceAll('\\\n', ' ')}`;
   const shown = written.length > 200 ? `${written.slice(0, 197)}...` : written;
   return { code, unit, line, option, message: escapeControls(`${shown} ${phrase}`) };
 }

@@ -103,3 +103,11 @@ test('a text binds its sources only with one line for each, in their order', () 
     expect(sourcesWithDigests(withLines(wrong))).toBeNull();
   }
 });
+
+test.each(['https://a.test/a.tgz?token=sesame', 'https://kim:sesame@a.test/a.tgz'])(
+  'the problem of %s lacks the secret',
+  (url) => {
+    const { problems } = readFileSources(parseUnitFile(`[X-Fleet]\nFiles=${url}:/srv/a`));
+    expect(problems).toEqual([expect.not.stringContaining('sesame')]);
+  },
+);

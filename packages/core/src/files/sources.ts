@@ -1,4 +1,5 @@
 import { hash } from 'node:crypto';
+import { hideUrlSecrets } from '../text/hide-credentials.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { hostPathsInUnitFile } from './host-paths.ts';
 import { isDigest } from './manifest.ts';
@@ -55,7 +56,7 @@ export function readFileSources(file: UnitFile): ParsedFileSources {
       continue;
     }
     const read = readLine(value.replace(/^"([^"]*)"$/, '$1'), index);
-    if (typeof read === 'string') problems.push(`Files=${value} ${read}`);
+    if (typeof read === 'string') problems.push(`Files=${hideUrlSecrets(value)} ${read}`);
     else byPlace.set(`${read.architecture} ${read.destination}`, read);
   }
   for (const { index, option, path, isRelative } of hostPathsInUnitFile(file)) {

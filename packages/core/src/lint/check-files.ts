@@ -12,6 +12,7 @@ import { readFileSources } from '../files/sources.ts';
 import { isOneshot } from '../options/service-type.ts';
 import { quadletTypeIn, unquote } from '../quadlet/stored-text.ts';
 import { firstFewSentences } from '../text/first-few.ts';
+import { firstWordOnly } from '../text/hide-credentials.ts';
 import type { UnitFileFindings } from '../unit-file/findings.ts';
 import { optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
@@ -158,12 +159,14 @@ function serviceWarnings(file: UnitFile, { mounts, root }: MountLayout): string[
     ({ target }) => protectsPin && /^\/(?:home|root|run\/user)\//.test(target),
   );
   const commands = (root?.option === 'RootDirectory' ? commandSteps : []).flatMap((step) =>
-    optionValues(file, 'Service', `Exec${step}`).map((command) => `Exec${step}=${command}`),
+    optionValues(file, 'Service', `Exec${step}`).map(
+      (command) => `Exec${step}=${firstWordOnly(command)}`,
+    ),
   );
   return [
     ...mounting.map(
       (each) =>
-        `ExecStartPre=${each} mounts something that ExecStart= will not see, because Files= gives each command its own mounts: use a mount unit`,
+        `ExecStartPre=${firstWordOnly(each)} mounts something that ExecStart= will not see, because Files= gives each command its own mounts: use a mount unit`,
     ),
     ...hidden.map(({ line }) => `${line} is hidden by ProtectHome=yes: write ProtectHome=tmpfs`),
     ...commands

@@ -144,3 +144,10 @@ test('RouteOnly= without a route changes nothing, and says so', () => {
   expect(requirements.replacement.watchesInParallel).toBeUndefined();
   expect(warnings).toEqual([expect.stringContaining('RouteOnly= has no effect')]);
 });
+
+test.each([`${routed};RouteAuth=admin:sesame`, `${proxy};RouteAuth=admin:sesame`])(
+  'the refusal of %s lacks the password',
+  (lines) => {
+    expect(read(lines).problems).toEqual([expect.not.stringContaining('sesame')]);
+  },
+);

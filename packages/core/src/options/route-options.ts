@@ -95,7 +95,7 @@ function readAccessRules(source: RouteParseContext, routes: number): RouteAccess
   if (line === null) return allow;
   const credential = expandSpecifiers(line, sampleInstanceOf(name));
   if (credentialNameProblem(credential) !== null || isProxyCredential(credential))
-    return `RouteAuth=${line} needs the name of a secret that contains an htpasswd file, as in RouteAuth=shop-users`;
+    return 'RouteAuth= needs the name of a secret that contains an htpasswd file, as in RouteAuth=shop-users';
   const isOpen = parseUnitName(name).isTemplate && /%[inN]/.test(line);
   return isOpen ? allow : { auth: [credential], ...allow };
 }
@@ -172,7 +172,7 @@ export function strayRouteOptions(file: UnitFile): UnitFileFindings {
     if (isInFleet && (lastFleetLine(file, owner) !== null || !lastFleetLine(file, name))) continue;
     const remedy = `write it in [${fleetSection}] of the unit with ${owner}=`;
     if (name === 'RouteAuth' || name === 'RouteAllow')
-      problems.add(`${name}=${value} would protect nothing: ${remedy}`);
+      problems.add(`${name}= would protect nothing: ${remedy}`);
     else warnings.add(`${name}= has no effect: ${remedy}`);
   }
   return { problems: [...problems], warnings: [...warnings] };

@@ -20,9 +20,11 @@ bad.service: Command /no/such/program is not executable: No such file or directo
 /usr/lib/systemd/system/other.service:3: Unknown key 'Nope' in section [Service], ignoring.
 `;
 
+const filesOf = (...units: string[]) => new Map(units.map((unit) => [unit, '[Service]\nNice=1\n']));
+
 test('problems of the files are found, and units missing on this machine are left out', () => {
   const units = ['bad.service', 'cal.timer', 'data.mount', 'a:b.service', 'tpl@.service'];
-  expect(readSystemdFindings(output, [...units, 'ask.socket'])).toEqual(
+  expect(readSystemdFindings(output, filesOf(...units, 'ask.socket'))).toEqual(
     new Map([
       [
         'bad.service',
@@ -89,17 +91,25 @@ test('problems of the files are found, and units missing on this machine are lef
 });
 
 test('other lines are ignored', () => {
-  expect(readSystemdFindings('Failed to initialize manager: x\n\n', ['x'])).toEqual(new Map());
+  expect(readSystemdFindings('Failed to initialize manager: x\n\n', filesOf('x'))).toEqual(
+    new Map(),
+  );
 });
 
 test.each([
-  ['Invalid environment assignment, ignoring: sesame', 'Invalid environment assignment, ignoring'],
-  ['Invalid syntax, ignoring: "A=sesame', 'Invalid syntax, ignoring'],
-  [
-    'Failed to resolve specifiers in A=sesame%z, ignoring: Invalid slot',
-    'Failed to resolve specifiers, ignoring: Invalid slot',
-  ],
-])('"%s" loses the value', (text, message) => {
-  const found = readSystemdFindings(`/tmp/a.service:3: ${text}`, ['a.service']);
+  ['Environment', 'Invalid environment assignment, ignoring', ': sesame'],
+  ['Environment', 'Invalid syntax, ignoring', ': "A=sesame'],
+  ['Environment', 'Failed to resolve specifiers', ' in A=sesame%z, ignoring: Invalid slot'],
+  ['PassEnvironment', 'Invalid environment name for PassEnvironment, ignoring', ': A=sesame'],
+  ['ExecStartPre', 'Unbalanced quoting, ignoring', ': "/bin/true "--password=sesame"'],
+  ['ExecStart', 'Failed to resolve unit specifiers', ' in --password=sesame%z: Invalid slot'],
+  ['ExecStop', 'Ignoring unknown escape sequences', ': "--password=ses\\qame"'],
+  ['ExecStart', 'Empty path in command line, ignoring', ": '- --password=sesame'"],
+  ['SetCredential', "Can't unescape", ' "ses\\qame", ignoring: Invalid argument'],
+  ['StandardInputText', 'Failed to decode C escaped text', " 'ses\\qame', ignoring: Invalid"],
+  ['ExecStrat', "Unknown key 'ExecStrat' in section [Service], ignoring", ''],
+])('the finding for %s is only "%s"', (option, message, rest) => {
+  const files = new Map([['a.service', `[Service]\n${option}=a \\\n b\nNice=1\n`]]);
+  const found = readSystemdFindings(`/tmp/a.service:3: ${message}${rest}`, files);
   expect(found.get('a.service')).toEqual([{ line: 3, message: `systemd: ${message}` }]);
 });

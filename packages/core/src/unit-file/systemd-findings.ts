@@ -1,3 +1,5 @@
+import { mayHoldSecret } from '../text/hide-credentials.ts';
+import { optionsWithLineNumbers, tryParseUnitFile } from './parser.ts';
 import { templateOf } from './unit-name.ts';
 
 /** A warning or an error of systemd about a unit file. */
@@ -15,21 +17,25 @@ export interface SystemdFinding {
  *
  * Findings about missing programs and other units are left out: they can exist on other machines.
  * So are those that `checkUnitFile` explains better.
- * @param units - the units that were checked; findings about other units are left out
+ * @param files - the text of each unit that was checked; findings about other units are left out
  */
 export function readSystemdFindings(
   output: string,
-  units: Iterable<string>,
+  files: ReadonlyMap<string, string>,
 ): Map<string, SystemdFinding[]> {
-  const known = new Set(units);
+  const located = new Map<string, { name: string; line: number }[]>();
   const found = new Map<string, SystemdFinding[]>();
   for (const text of new Set(output.split('\n'))) {
     const finding = readLine(text);
     if (finding === null) continue;
     // systemd-analyze checks a template with an instance that it makes up.
-    const unit = [finding.unit, templateOf(finding.unit)].find((name) => known.has(name ?? ''));
+    const unit = [finding.unit, templateOf(finding.unit)].find((name) => files.has(name ?? ''));
     if (unit == null) continue;
-    const { line, message } = finding;
+    const { line } = finding;
+    const options = located.getOrInsertComputed(unit, () => optionsIn(files.get(unit) ?? ''));
+    const option = options.findLast((each) => each.line <= (line ?? 0));
+    const mayQuote = line !== null && (option === undefined || mayHoldSecret(option.name));
+    const message = mayQuote ? withoutQuotation(finding.message) : finding.message;
     const findings = found.get(unit) ?? [];
     found.set(unit, findings);
     // systemd gives the reason for a refusal, if it has one, before its general sentence.
@@ -46,11 +52,7 @@ function readLine(text: string): (SystemdFinding & { readonly unit: string }) | 
     const [, unit = '', line, message = ''] = located;
     return isKnownOtherwise.test(message)
       ? null
-      : {
-          unit,
-          line: Number(line),
-          message: message.replace(quotedVariable, '').replace(/\.$/, ''),
-        };
+      : { unit, line: Number(line), message: message.replace(/\.$/, '') };
   }
   const [, refused] = /^Unit (\S+) has a bad unit file setting/.exec(text) ?? [];
   if (refused !== undefined)
@@ -61,9 +63,15 @@ function readLine(text: string): (SystemdFinding & { readonly unit: string }) | 
   return { unit, line: null, message: `${message}, refusing` };
 }
 
-/** systemd repeats an `Environment=` that it cannot read, whose value may be a secret. */
-const quotedVariable =
-  /(?<=^Invalid (?:syntax|environment assignment), ignoring): .*|(?<=^Failed to resolve specifiers) in \w+=.*(?=, ignoring)/;
+function optionsIn(text: string): { name: string; line: number }[] {
+  return tryParseUnitFile(text) === null ? [] : [...optionsWithLineNumbers(text)];
+}
+
+/** systemd repeats a value after a colon, in quotes, or after "specifiers in". */
+function withoutQuotation(message: string): string {
+  if (message.startsWith('Unknown key')) return message;
+  return message.replace(/(?::| ["']|(?<=specifiers) (?:in|on) ).*/, '');
+}
 
 /** Ignored findings: `checkUnitFile` reports unknown sections, and builds of systemd differ. */
 const isKnownOtherwise = /^Unknown section|compile|compiled/i;

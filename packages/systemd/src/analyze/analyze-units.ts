@@ -96,7 +96,7 @@ async function analyzeOnce(
   });
   if (errorCode === 'ENOENT') return new Map();
   if (status === null) throw new Error(errorText);
-  const found = [...readSystemdFindings(stderr, files.keys())].map(
+  const found = [...readSystemdFindings(stderr, files)].map(
     ([unit, findings]) => [unit, withoutNeedlessRefusal(unit, files.get(unit), findings)] as const,
   );
   return new Map(found.filter(([, findings]) => findings.length > 0));

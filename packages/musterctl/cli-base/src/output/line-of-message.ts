@@ -1,4 +1,4 @@
-import { firstWordOnly } from '@muster/core/text/hide-credentials';
+import { firstWordOnly, hideUrlSecrets } from '@muster/core/text/hide-credentials';
 import type { UnitOption } from '@muster/core/unit-file/parser';
 
 type Located = UnitOption & { readonly line: number };
@@ -12,7 +12,9 @@ export function findLineOfMessage(message: string, options: readonly Located[]):
   // Prefer the longest quoted value, because a drop-in's value may extend an earlier one.
   const quoted = options
     .filter(({ name, value }) =>
-      [value, firstWordOnly(value)].some((each) => message.startsWith(`${name}=${each} `)),
+      [value, firstWordOnly(value), hideUrlSecrets(value)].some((each) =>
+        message.startsWith(`${name}=${each} `),
+      ),
     )
     .sort((a, b) => a.value.length - b.value.length)
     .at(-1);

@@ -1,5 +1,5 @@
 import { isatty } from 'node:tty';
-import { hideUrlLogins } from '@muster/core/text/hide-credentials';
+import { hideUrlSecrets } from '@muster/core/text/hide-credentials';
 import { openLiveScreen } from './live-screen.ts';
 import type { LiveScreen } from './live-screen.ts';
 
@@ -57,7 +57,7 @@ export function openTerminal(
     },
     printError: (line) => {
       clear();
-      err.write(`${hideUrlLogins(line)}\n`);
+      err.write(`${hideUrlSecrets(line)}\n`);
     },
     write: (piece) =>
       new Promise((resolve) => {

@@ -1,6 +1,6 @@
 import { xFilesSectionName } from '@muster/core/files/bundle-section';
 import { splitArguments } from '@muster/core/quadlet/images';
-import { hideUrlLogins } from '@muster/core/text/hide-credentials';
+import { hideUrlSecrets } from '@muster/core/text/hide-credentials';
 import type { OptionChangeWithLine, PlanWithLocations } from './located-plan.ts';
 
 type OptionValues = Pick<OptionChangeWithLine, 'before' | 'after'>;
@@ -42,7 +42,7 @@ function placeholders({ before, after }: OptionValues): OptionValues {
 
 function withoutRiskyValues({ section, name, before, after }: OptionChangeWithLine): OptionValues {
   if (harmlessSections.has(section) || harmlessOption.test(name))
-    return { before: before.map(hideUrlLogins), after: after.map(hideUrlLogins) };
+    return { before: before.map(hideUrlSecrets), after: after.map(hideUrlSecrets) };
   const changed = name === 'Environment' ? changedVariables({ before, after }) : null;
   return changed ?? placeholders({ before, after });
 }

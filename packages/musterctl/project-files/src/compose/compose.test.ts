@@ -122,7 +122,7 @@ test.each([
   ['extends: { file: b.yaml, service: a }', 'b.yaml does not exist'],
   ['ports: [80:80]\n    scale: 2', 'replicas cannot share port 80'],
   ['user: ${WHO', 'write a variable as'],
-  ['user: *who', 'no anchor &who'],
+  ['user: *who', 'no anchor of this name'],
   ['user: &a [*a]', 'an anchor contains itself'],
   ['command: a && b', 'no shell runs this command'],
   ['env_file: a.env', 'a.env does not exist'],
@@ -220,6 +220,7 @@ describe('the ports of databases', () => {
     ['registry.test:5000/a/mariadb:11@sha256:00', 'ports: [7000:7000]', ''],
     ['mongo-express', 'ports: [8081:8081]', '8081'],
     ['postgres', 'ports: [5432:5432], x-muster: { PublicPorts: 5432 }', '5432'],
+    ['owncloud/ocis:7', 'ports: [9200:9200]', '9200'],
   ])('%s with %s has the public ports %j', (image, lines, ports) => {
     const found = read(`services: { web: { image: '${image}', ${lines} } }`);
     expect([found.problems, publicPorts(found.web)]).toEqual([[], ports]);

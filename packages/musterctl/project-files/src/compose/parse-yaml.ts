@@ -36,7 +36,8 @@ export function parseComposeYaml(
     if (++count > maxWords || keys.length > maxDepth || length > maxExpandedLength)
       refuse(place, 'its anchors and variables make it too large, or an anchor contains itself');
     const node = aliases.get(written) ?? written;
-    if (yaml.isAlias(node)) refuse(place, `no anchor &${node.source} comes before this line`);
+    if (yaml.isAlias(node))
+      refuse(place, 'no anchor of this name comes before this line: quote a value with "*"');
     if (!yaml.isNode(node)) return place;
     const { tag } = node;
     const own: ComposeValue = tag === '!reset' || tag === '!override' ? { ...place, tag } : place;
