@@ -64,6 +64,7 @@ test.each([
   [service('ProtectHome=yes', 'Files=a:/home/a'), 'Files=a:/home/a is hidden by ProtectHome=yes'],
   [service('RootDirectory=./root\nExecStart=+/a'), 'can write into ./root'],
   [service('RootDirectory=./root\nExecStartPre=-+/a'), 'ExecStartPre=-+/a can write into ./root'],
+  [service('RootDirectory=./root\nExecStart=+/a --key=b'), 'ExecStart=+/a ... can write into'],
 ])('%j gets a warning, but not for each instance', (text, why) => {
   expect(check(text)).toMatchObject({ problems: [], warnings: [expect.stringContaining(why)] });
   expect(check(text, 'web@1.service').warnings).toEqual([]);
