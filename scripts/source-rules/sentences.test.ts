@@ -27,7 +27,7 @@ const otherTexts: Exceptions = {
   'ingress/haproxy/commands.ts': [1, "HAProxy's answer to `show acl`"],
   'ingress/haproxy/config-file.ts': [1, 'a line for HAProxy, which only looks like a pattern'],
   'ingress/haproxy/tables.ts': [1, 'a line for HAProxy, which only looks like a pattern'],
-  'core/unit-file/systemd-findings.ts': [5, "systemd-analyze's output"],
+  'core/unit-file/systemd-findings.ts': [6, "systemd-analyze's output"],
   'host/config/config-sources.ts': [2, "the YAML parser's errors"],
   'host/machine/haproxy.ts': [1, 'the output of `haproxy -v`'],
   'network/firewall/ufw-rules.ts': [6, 'the rules that nft lists'],

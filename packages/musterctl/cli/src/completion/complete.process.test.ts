@@ -282,7 +282,7 @@ test('every operand and every option value has a source or is listed as free tex
     '--port --listen --memory --cpus --units --ports --connect --host --hosts --deny-addresses ' +
     '--disk --snapshot --retry ' +
     '--env --share --address --etcd --wait --branch --tag --commit --path --profile --install ' +
-    '--token-user ' +
+    '--token-user --allow-outgoing ' +
     '--endpoint --timeout --tunnel --ssh-username --ssh-timeout --ssh-port --block-attempts ' +
     '--lines --since --until --grep --after --driver --etcd-key-prefix --request-timeout ' +
     '--certificates --updates --valid --name --max --most --plan --at-once --reason --recipient --revoke';
