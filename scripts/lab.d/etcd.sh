@@ -99,7 +99,7 @@ verb_etcdctl() {
   is_installed || verb_net etcdctl --endpoints="$(member_url "$K")" "${@:2}"
   tls=$DATA/m$K/tls
   # The server's firewall may close etcd's port to the lab's own network.
-  exec nsenter --net="$RUN/m$K/net" -- etcdctl --endpoints="$(member_url "$K")" \
+  in_port "m$K" etcdctl --endpoints="$(member_url "$K")" \
     --cacert="$tls/etcd-ca.pem" --cert="$tls/etcd-cert.pem" --key="$tls/key.pem" "${@:2}"
 }
 
