@@ -162,7 +162,7 @@ test('an image that cannot grow fails the apply, but not the start after a boot'
   await putFiles(lab, 1, { '/usr/local/bin/df': '#!/bin/sh\necho 0\n' });
   await lab.sh(1, 'chmod +x /usr/local/bin/df; sync');
   const greater = { 'log.service': sticky('DiskMax=64M') };
-  await expect(apply('log', greater, '--reset')).rejects.toThrow('make room');
+  await expect(apply('log', greater, '--reset --no-atomic')).rejects.toThrow('make room');
   await lab.kill(1);
   await lab.boot(1);
   await cluster.settled();
