@@ -21,6 +21,7 @@ const clusterFiles = [
   'assignments.json',
   'kept.json',
   'ports.json',
+  'names.json',
   'images.json',
   'mount-points.json',
   'image-checks',

@@ -22,11 +22,16 @@ function start(lines: string[] | null, text = local): void {
   root = fs.mkdtempSync(join(tmpdir(), 'muster-hosts-'));
   hosts = join(root, 'hosts');
   fs.writeFileSync(hosts, text);
+  boot(lines);
+}
+
+function boot(lines: string[] | null): void {
   state = { path: hosts, lines, problem: null, reads: 0 };
   keeper = new HostsFileController({
     path: () => state.path,
     run: root,
     rootHosts: join(root, 'copy'),
+    stateDirectory: root,
     lines: () => {
       state.reads += 1;
       if (state.lines === null) throw new StoreUnavailableError('etcd is away');
@@ -103,6 +108,17 @@ test('without etcd the lines that were found are kept, and they outlive musterd'
   await untilFile(hosts, `::2 new\n${db}\n`);
   await stop();
   await untilFile(hosts, `::2 new\n${db}\n`);
+});
+
+test('a boot without etcd has the last names, although the file was written anew', async () => {
+  start([db]);
+  await untilFile(hosts, `${local}${db}\n`);
+  change({ lines: [moved] });
+  await untilFile(hosts, `${local}${moved}\n`);
+  await stop();
+  fs.writeFileSync(hosts, local);
+  boot(null);
+  await untilFile(hosts, `${local}${moved}\n`);
 });
 
 test('a container that starts with an old copy follows, in the same file', async () => {

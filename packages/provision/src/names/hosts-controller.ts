@@ -1,9 +1,13 @@
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { hostsFileLines } from '@muster/core/names/hosts-lines';
 import { MusterError, StoreUnavailableError } from '@muster/core/runtime/errors';
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import type { ComponentContext, MachineRecordUpdater } from '@muster/host/config/running-config';
 import { InotifyWatches } from '@muster/host/runtime/inotify-watches';
+import { recordFile } from '@muster/host/state-files/state-file';
+import type { StateFile } from '@muster/host/state-files/state-file';
 import { isStoreCurrent, onStoreCurrentChange } from '@muster/registry/current-store';
 import type { Registry } from '@muster/registry/registry';
 import type { Metrics } from '@muster/telemetry/metrics';
@@ -16,6 +20,7 @@ interface HostsControllerOptions extends ClockAndLog {
   /** The directory below which podman keeps its containers' hosts files. Null to skip them. */
   readonly run: string | null;
   readonly rootHosts?: string;
+  readonly stateDirectory: string;
   /** @throws {MusterError} while the names of the cluster are not known */
   readonly lines: () => readonly string[];
   /** Called when a problem begins, changes, or ends (null). */
@@ -34,11 +39,14 @@ const idleMs = 24 * 3_600_000;
 
 /**
  * Keeps the names of the cluster in this machine's hosts files. While etcd cannot provide them, it
- * keeps the last known names, or those found in the file. They stay when musterd stops.
+ * keeps the last known names, or those found in the file. They stay when musterd stops. cloud-init
+ * may write the hosts file anew at each boot, so `names.json` has a copy.
  */
 export class HostsFileController {
   readonly #options: HostsControllerOptions;
   readonly #loop: ReconcileLoop;
+  readonly #copy: StateFile<{ readonly lines: readonly string[] }>;
+  #copiedLines: readonly string[] | null = null;
   #file: HostsFile | null = null;
   #lines: readonly string[] | null = null;
   #watches: InotifyWatches | null = null;
@@ -48,6 +56,9 @@ export class HostsFileController {
 
   constructor(options: HostsControllerOptions) {
     this.#options = options;
+    this.#copy = recordFile(join(options.stateDirectory, 'names.json'), (f) => ({
+      lines: f.listOfTexts('lines'),
+    }));
     this.#loop = new ReconcileLoop({
       clock: options.clock,
       pass: (signal) => this.#pass(signal),
@@ -85,6 +96,18 @@ export class HostsFileController {
     this.#report(problem);
     this.#loop.setResync(this.#pauseMs());
     this.#activeAt = clock.monotonic();
+    if (lines !== null) await this.#saveCopy(lines);
+  }
+
+  /** A failure is only logged, because the loop's backoff would hold up the next change of names. */
+  async #saveCopy(lines: readonly string[]): Promise<void> {
+    if (isDeepStrictEqual(lines, this.#copiedLines)) return;
+    try {
+      await this.#copy.save({ lines });
+      this.#copiedLines = lines;
+    } catch (err) {
+      this.#options.log.warn({ err }, 'cannot save the names for a boot without etcd');
+    }
   }
 
   #pauseMs(): number {
@@ -117,10 +140,15 @@ export class HostsFileController {
       this.#lines = this.#options.lines();
     } catch (error) {
       if (!(error instanceof MusterError)) throw error;
-      const found = this.#lines ?? (await file.lines());
+      const found = this.#lines ?? (await this.#linesFromDisk(file));
       if (found.length > 0) this.#lines = found;
     }
     return this.#lines;
+  }
+
+  async #linesFromDisk(file: HostsFile): Promise<readonly string[]> {
+    const lines = await file.lines();
+    return lines.length > 0 ? lines : ((await this.#copy.loadOr(() => null))?.lines ?? []);
   }
 
   async #settle(signal: AbortSignal): Promise<void> {
@@ -152,6 +180,7 @@ export function createHostsFileController(
     path: () => running.config.machine.hosts,
     run: podmanRunDirectory(config),
     rootHosts: bundleRootHostsPath(config),
+    stateDirectory: config.state,
     lines: () => {
       // During the hold after a restore, etcd has the backup's addresses. The hosts files are newer.
       if (!isStoreCurrent(registry))

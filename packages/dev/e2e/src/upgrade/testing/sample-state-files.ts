@@ -38,6 +38,8 @@ const loaders: Readonly<Record<string, Loader>> = {
   'machines.json': async (state) => ({ machines: await new MachineAddressFile(state).load() }),
   'membership.json': readMembership,
   'mount-points.json': loadMountPoints,
+  'names.json': (state) =>
+    recordFile(join(state, 'names.json'), (f) => ({ lines: f.listOfTexts('lines') })).load(),
   'notes.json': (state) => recordFile(join(state, 'notes.json'), readMachineNotes).load(),
   'ports.json': (state) => loadNumbers(join(state, 'ports.json')),
   'revocations.json': async (state) => ({ revocations: await new RevocationFile(state).load() }),
