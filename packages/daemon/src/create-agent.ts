@@ -172,7 +172,7 @@ export function createPodman(context: DaemonContext): Podman {
   });
 }
 
-function connectSystemd({ config, metrics, env, clock, log }: DaemonContext) {
+function connectSystemd({ config, running, metrics, env, clock, log }: DaemonContext) {
   const code = 'systemd-unavailable';
   const outage = new OutageLog({ code, name: 'the message bus of systemd', clock, log });
   const systemd = openSystemd({
@@ -180,6 +180,7 @@ function connectSystemd({ config, metrics, env, clock, log }: DaemonContext) {
     env,
     guardDirectory: config.runtime,
     stateDirectory: config.state,
+    machineAddress: () => running.machine.address,
     clock,
     log: log.child({ component: 'systemd' }),
     observer: {

@@ -25,9 +25,11 @@ import type { ProjectRecord } from './project-record.ts';
 type Client = ReturnType<CommandContext['connect']>;
 type ReadCommand = (inputs: ReadonlyMap<string, string | null>) => string | null;
 
-/** Django's template has this line if the application names no server. */
-const djangoDefault =
-  'env python3 -m gunicorn --bind 0.0.0.0:${PORT} --workers 2 --threads 4 ${DJANGO_PACKAGE}.wsgi';
+/** Django's template has the first line if the application names no server. 0.7.0 wrote the second. */
+const djangoDefaults = ['[${MUSTER_LISTEN_HOST}]', '0.0.0.0'].map(
+  (host) =>
+    `env python3 -m gunicorn --bind ${host}:\${PORT} --workers 2 --threads 4 \${DJANGO_PACKAGE}.wsgi`,
+);
 
 /** A command of the application that differs from the one that `new` has copied into a unit. */
 interface ChangedCommand {
@@ -95,7 +97,8 @@ function findChangedCommands(tree: FileSystemReader, path: string) {
   const startInputs = [procfileWebInput, scriptInput('start:prod'), scriptInput('start')];
   for (const label of request.start === undefined ? startInputs : []) {
     const howToKeep = `run "musterctl new --start 'COMMAND'" with it`;
-    const command = { label, generated: [template.values['start'] ?? djangoDefault], howToKeep };
+    const { start } = template.values;
+    const command = { label, generated: start === undefined ? djangoDefaults : [start], howToKeep };
     if (recorded.has(label)) add((inputs) => inputs.get(label) ?? null, command);
   }
   const processesOf = (inputs: ReadonlyMap<string, string | null>) =>

@@ -13,6 +13,8 @@ export interface Framework {
   readonly start?: string;
   /** Variables that this command needs, as in `Environment=`. */
   readonly environment?: string;
+  /** The server listens only on localhost unless `$HOST` has an address. */
+  readonly readsHost?: true;
   /** A variable, as `NAME=VALUE`, that makes the build write what `start` runs. */
   readonly buildVariable?: string;
   /** The prefixes of the variables that the build writes into the pages. */
@@ -95,7 +97,7 @@ export const frameworks: readonly Framework[] = [
     file: 'package.json',
     setting: /"nuxt":\s*"[~^]?2\b/,
     start: 'nuxt start',
-    environment: 'HOST=0.0.0.0',
+    readsHost: true,
   },
   {
     ...nuxt,
@@ -133,7 +135,7 @@ export const frameworks: readonly Framework[] = [
     stack: 'node',
     packages: ['astro', '@astrojs/node'],
     start: 'node dist/server/entry.mjs',
-    environment: 'HOST=0.0.0.0',
+    readsHost: true,
   },
   {
     ...astro,
@@ -142,7 +144,7 @@ export const frameworks: readonly Framework[] = [
     file: 'astro.config.*',
     setting: /\badapter:|\boutput:\s*['"](?:server|hybrid)/,
     start: 'node dist/server/entry.mjs',
-    environment: 'HOST=0.0.0.0',
+    readsHost: true,
     obstacle: 'it renders on a server, but lacks the adapter for Node.js. Run "npx astro add node"',
   },
   { ...astro, stack: 'static', packages: ['astro'], output: 'dist', assets: '_astro' },

@@ -52,10 +52,24 @@ export function readPythonRuntime(
     },
     parts: build ? ['python-build'] : [],
     packages: build ? ['python3-venv'] : [],
-    toExecLine: (command) => execLine(forUnit(command, build)),
+    toExecLine: (command) => execLine(withMachineFamily(forUnit(command, build))),
     notes,
     warnings,
   };
+}
+
+/** Lets a server that would listen on 0.0.0.0 listen on :: where the machine's address is IPv6. */
+function withMachineFamily(command: string): string {
+  const host = '${MUSTER_LISTEN_HOST:-0.0.0.0}';
+  // gunicorn and hypercorn also take an address of IPv4 in brackets.
+  const bind = `[${host}]`;
+  const hasAddress = /\s(?:-b|--bind|-c|--config)/.test(command);
+  return command
+    .replace(/(?<=\s(?:-b|--bind)[ =]"?)(?:0\.0\.0\.0)?(?=:\$)/g, () => bind)
+    .replace(/(?<=\s(?:-b|--host)[ =])0\.0\.0\.0(?!\S)/g, () => host)
+    .replace(/(?<=^|\s)(?<!install .*)gunicorn(?= )/, (name) =>
+      hasAddress ? name : `${name} --bind ${bind}:$PORT`,
+    );
 }
 
 function forUnit(command: string, build: boolean): string {

@@ -56,6 +56,10 @@ export async function readNodeApplication(
       ...runtime.values,
       start: runtime.toExecLine(start),
       frameworkEnvironment: framework?.environment,
+      ...(framework?.readsHost && {
+        start: `env HOST=\${MUSTER_LISTEN_HOST} ${runtime.toExecLine(start)}`,
+        frameworkEnvironment: 'MUSTER_LISTEN_HOST=0.0.0.0',
+      }),
     },
     notes,
     warnings,

@@ -63,6 +63,9 @@ describe('the packages of a Python application', () => {
   });
 });
 
+const host = '$${MUSTER_LISTEN_HOST:-0.0.0.0}';
+const bind = `--bind [${host}]:$$PORT`;
+
 describe('the stack python', () => {
   const flask = { 'requirements.txt': 'flask' };
   const fastApi = { 'requirements.txt': 'fastapi' };
@@ -80,7 +83,11 @@ describe('the stack python', () => {
     [{ ...fastApi, 'a.py': 'def make() -> FastAPI:\n  return FastAPI()' }, '--factory a:make', ''],
     [{ ...fastApi, 'pyproject.toml': '[tool.fastapi]\nentrypoint = "a.b:c"' }, ' a.b:c', ''],
     [{ ...flask, 'app.py': object, Procfile: 'web: flask run' }, 'gunicorn --bind', ''],
-    [{ ...flask, Procfile: 'web: poetry run gunicorn a:b' }, '"gunicorn a:b"', ''],
+    [{ ...flask, Procfile: 'web: poetry run gunicorn a:b' }, `"gunicorn ${bind} a:b"`, ''],
+    [{ ...flask, Procfile: 'web: gunicorn -b :$PORT a:b' }, `gunicorn -b [${host}]:$$PORT a:b`, ''],
+    [{ ...flask, Procfile: 'web: gunicorn -c own.py a:b' }, '"gunicorn -c own.py a:b"', ''],
+    [{ ...flask, 'app.py': object }, `gunicorn ${bind} --workers`, ''],
+    [{ ...fastApi, 'app.py': 'app = FastAPI()' }, `--host ${host} --port`, ''],
   ])('%j is served with %s', (files, command, importFolder) => {
     const { values, warnings } = read(readPython, files);
     expect(values).toMatchObject({ start: expect.stringContaining(command), importFolder });
@@ -89,7 +96,7 @@ describe('the stack python', () => {
 
   test('starts the server as a module without a build', () => {
     const { values } = read(readPython, flask, { build: false, start: 'python a; gunicorn a:b' });
-    expect(values['start']).toBe('sh -c "python3 a; python3 -m gunicorn a:b"');
+    expect(values['start']).toBe(`sh -c "python3 a; python3 -m gunicorn ${bind} a:b"`);
   });
 
   test('refuses code in which it finds no application', () => {
@@ -156,7 +163,7 @@ describe('the stack django', () => {
   });
 
   test.each([
-    ['gunicorn a.wsgi', 'sh -c "gunicorn a.wsgi"'],
+    ['gunicorn a.wsgi', `sh -c "gunicorn ${bind} a.wsgi"`],
     ['python manage.py runserver', undefined],
   ])('turns "web: %s" into %s', (command, start) => {
     expect(read(readDjango, { ...django, Procfile: `web: ${command}` }).values['start']).toBe(

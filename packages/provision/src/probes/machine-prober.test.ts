@@ -133,6 +133,9 @@ test('a program that listens only on loopback is told so', async () => {
   expect(await ask(probe)).toMatchObject({
     fault: { code: 'loopback', answer: expect.stringContaining('open only on 127.0.0.1') },
   });
+  expect(await ask({ ...probe, address: '::1' })).toMatchObject({
+    fault: { answer: expect.stringContaining('open only for IPv4') },
+  });
   await new Promise((resolve) => server?.close(resolve));
   expect(await ask(probe)).toMatchObject({ fault: { answer: 'connection refused' } });
 });

@@ -56,7 +56,10 @@ export async function probeService(
     // A program that is starting may have opened the port on all addresses in the meantime.
     const again = await probeNetwork(probe, target, signal);
     if (again.type !== 'failed' || !isRefused(again)) return again;
-    const answer = `connection refused (the port is open only on ${address}, not on all addresses)`;
+    const answer =
+      isIPv6(target.address) && !isIPv6(address)
+        ? 'connection refused (the port is open only for IPv4, and this machine needs IPv6: listen on ::)'
+        : `connection refused (the port is open only on ${address}, not on all addresses)`;
     return { type: 'failed', fault: { ...again.fault, code: 'loopback', answer } };
   }
   return first;

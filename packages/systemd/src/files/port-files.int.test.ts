@@ -1,6 +1,7 @@
 import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { globSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { CheckCommandRunner } from '../commands/check-commands.ts';
 import { observe } from '../contract/observe.ts';
@@ -18,6 +19,18 @@ test('a port on which a process listens is seen', async () => {
   const listening = await openAutoPortFiles('/nonexistent').listening();
   server.close();
   expect(listening).toContain(typeof address === 'object' && address?.port);
+});
+
+test.each([
+  ['fd00::1', 'PORT=20001\nMUSTER_LISTEN_HOST=::\n'],
+  ['10.0.0.1', 'PORT=20001\n'],
+])('a service on a machine at %s learns where to listen', async (address, lines) => {
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'muster-ports-'));
+  const files = openAutoPortFiles(directory.path, () => address);
+  await files.set('a.service', 20_001);
+  const [path = ''] = globSync(`${directory.path}/port/*`);
+  expect(readFileSync(path, 'utf8')).toBe(`# a.service\n${lines}`);
+  expect(await files.given()).toEqual(new Map([['a.service', 20_001]]));
 });
 
 function suite(): void {

@@ -1,6 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { hash as digest } from 'node:crypto';
+import { isIPv6 } from 'node:net';
 import { dirname } from 'node:path';
 import type { AutoPortFiles } from '@muster/core/interfaces/unit-ports';
 import { unitFactsOf } from '@muster/core/unit-facts/unit-facts';
@@ -27,18 +28,25 @@ function readPorts(directory: string): Map<string, number> {
   const ports = new Map<string, number>();
   for (const file of existsSync(folder) ? readdirSync(folder) : []) {
     const path = `${folder}/${file}`;
-    const [, name = '', port] = /^# (.+)\nPORT=(\d+)\n$/.exec(readFileSync(path, 'utf8')) ?? [];
+    const [, name = '', port] = /^# (.+)\nPORT=(\d+)\n/.exec(readFileSync(path, 'utf8')) ?? [];
     if (path === portPath(directory, name)) ports.set(name, Number(port));
   }
   return ports;
 }
 
 /** Writes a unit's port file, or removes it if `port` is null. @throws {CannotWriteError} */
-function writePort(directory: string, name: string, port: number | null): void {
+function writePort(
+  directory: string,
+  name: string,
+  port: number | null,
+  address: string | null,
+): void {
   const path = portPath(directory, name);
   if (port === null) return withWriteErrorPath(path, () => rmSync(path, { force: true }));
   withWriteErrorPath(path, () => mkdirSync(dirname(path), { recursive: true, mode: 0o755 }));
-  replaceFile(path, `# ${name}\nPORT=${port}\n`, { temporary: `${path}.new`, mode: 0o644 });
+  // A program cannot listen on `::` everywhere, because that fails where IPv6 is turned off.
+  const host = isIPv6(address ?? '') ? 'MUSTER_LISTEN_HOST=::\n' : '';
+  replaceFile(path, `# ${name}\nPORT=${port}\n${host}`, { temporary: `${path}.new`, mode: 0o644 });
 }
 
 /** Returns the path of a unit's port file. It is hashed, because systemd treats it as a glob. */
@@ -46,11 +54,17 @@ function portPath(directory: string, name: string): string {
   return `${directory}/port/${digest('sha1', name)}`;
 }
 
-/** Manages the files for `Ports=auto` below `directory`, musterd's runtime directory. */
-export function openAutoPortFiles(directory: string): AutoPortFiles {
+/**
+ * Manages the files for `Ports=auto` below `directory`, musterd's runtime directory.
+ * @param address - returns the machine's address
+ */
+export function openAutoPortFiles(
+  directory: string,
+  address: () => string | null = () => null,
+): AutoPortFiles {
   return {
     given: async () => readPorts(directory),
-    set: async (name, port) => writePort(directory, name, port),
+    set: async (name, port) => writePort(directory, name, port, address()),
     listening,
   };
 }

@@ -86,7 +86,7 @@ class LocalSystemd implements Systemd {
 
   constructor(options: SystemdOptions) {
     const { manager, clock, log } = options;
-    this.ports = openAutoPortFiles(options.guardDirectory);
+    this.ports = openAutoPortFiles(options.guardDirectory, options.machineAddress);
     this.#jobListeners = new Listeners(log);
     this.#changeListeners = new Listeners(log);
     const expiry = { ms: permitExpiryMs, clock };

@@ -7,5 +7,7 @@ export interface SystemdOptions extends ManagerContext, ClockAndLog {
   readonly guardDirectory: string;
   /** Where confined `Once=yes` jobs record their stages on disk. Defaults to `guardDirectory`. */
   readonly stateDirectory?: string;
+  /** Returns the machine's address, whose family decides where a service has to listen. */
+  readonly machineAddress?: () => string | null;
   readonly observer?: BusObserver;
 }

@@ -54,7 +54,11 @@ test.each([
   ['Nuxt', app('nuxt', { start: 'nuxt start' }), nitro],
   ['Nitro', app('@tanstack/react-start nitro vite'), nitro],
   ['SvelteKit', app('@sveltejs/kit @sveltejs/adapter-node vite'), 'node build'],
-  ['Astro', app('astro @astrojs/node', { start: 'astro dev' }), 'node dist/server/entry.mjs'],
+  [
+    'Astro',
+    app('astro @astrojs/node', { start: 'astro dev' }),
+    'env HOST=${MUSTER_LISTEN_HOST} /srv/shop-node/bin/node dist/server/entry.mjs',
+  ],
   [
     'React Router',
     app('@react-router/dev @react-router/serve vite'),

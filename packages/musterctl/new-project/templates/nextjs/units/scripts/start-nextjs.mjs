@@ -175,4 +175,6 @@ if (pages.length > 0) {
     return renderBeforeServing(createServer(...options), pages, preview.previewModeId);
   };
 }
+// muster sets this variable on a machine whose address is IPv6.
+if (process.env.MUSTER_LISTEN_HOST) process.env.HOSTNAME = process.env.MUSTER_LISTEN_HOST;
 await import(pathToFileURL(path.join(makeWritableCopy(), 'server.js')).href);
