@@ -58,7 +58,7 @@ export async function probeService(
     if (again.type !== 'failed' || !isRefused(again)) return again;
     const answer =
       isIPv6(target.address) && !isIPv6(address)
-        ? 'connection refused (the port is open only for IPv4, and this machine needs IPv6: listen on ::)'
+        ? 'connection refused (the port is open only for IPv4, and this machine needs IPv6: listen on ::, and give a container a network with IPv6=true)'
         : `connection refused (the port is open only on ${address}, not on all addresses)`;
     return { type: 'failed', fault: { ...again.fault, code: 'loopback', answer } };
   }
