@@ -37,6 +37,7 @@ verb_supervise() {
     cgroup_remove "m$I"
     find "$M/api" -mindepth 1 -delete
     cgroup_make "m$I"
+    cpu_limit
     port_make "$M/net" "m$I" "$(machine_address "$I")"
     machine_boot && status=0 || status=$?
     printf '%(%T)T nspawn ended with %d\n' -1 "$status"

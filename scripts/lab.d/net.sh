@@ -30,17 +30,18 @@ port_mac() {
 # port_make FILE PORT ADDRESS: creates a network namespace that is bound to FILE. Its eth0 has
 # ADDRESS and is plugged into the bridge as PORT. A port that was cut stays cut.
 port_make() {
-  local file=$1 port=$2 address=$3 way state=up mac
+  local file=$1 port=$2 address=$3 way state=up mac bridge=br0
   mac=$(port_mac "$address")
   way=$(port_way "$port")
   if [[ $way == both ]]; then state=down; fi
+  if [[ $port == m* ]] && port_is_there "wire${port#m}"; then bridge=wire${port#m}; fi
   if mountpoint -q "$file" 2>/dev/null; then umount -l "$file"; fi
   : >"$file"
   until_true 5000 port_absent "$port" || die "the old port $port of the switch does not go away"
   unshare --net="$file" true
   in_switch ip -batch - <<EOT
 link add $port type veth peer name eth0 address $mac netns $file
-link set $port master br0
+link set $port master $bridge
 link set $port $state
 EOT
   nsenter --net="$file" ip -batch - <<EOT
@@ -100,6 +101,13 @@ in_port() {
 }
 
 port_is_there() { in_switch ip link show "$1" >/dev/null 2>&1; }
+
+# port_move PORT BRIDGE: plugs a port into another bridge, if its machine is on.
+port_move() {
+  port_is_there "$1" || return 0
+  in_switch ip link set "$1" master "$2"
+  if [[ $(port_way "$1") == in ]]; then port_deafen "$1"; fi
+}
 
 # port_cut PORT [--in|--out]
 port_cut() {

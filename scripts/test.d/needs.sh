@@ -37,6 +37,7 @@ programs_of() {
     ext4) echo mkfs.ext4:e2fsprogs ;;
     libdeflate) echo libdeflate-gzip:libdeflate-tools ;;
     nft) echo nft:nftables ;;
+    wirefilter) echo wirefilter:vde2 ;;
     promtool) echo promtool:prometheus ;;
     go) echo go:golang-go ;;
     python-venv) echo /usr/share/doc/python3-venv:python3-venv ;;

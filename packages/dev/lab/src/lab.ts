@@ -52,6 +52,8 @@ export interface UpOptions {
   readonly netAdmin?: boolean;
   /** The machines get this system's loop devices, and share the directory /mnt/shared. */
   readonly storage?: boolean;
+  /** The lab is preferred to others when CPU time is short. */
+  readonly priority?: boolean;
   /** false: the machines have no musterd. Default: true. */
   readonly musterd?: boolean;
   /** Environment of every musterd, for example `{ MUSTER_MACHINE_TTL: '4s' }`. */
@@ -66,6 +68,18 @@ export const longLease = { env: { MUSTER_MACHINE_TTL: '40s' } } as const;
 
 /** The direction in which a network cable is cut, as seen from the machine. */
 export type CableWay = 'in' | 'out';
+
+/** What is wrong with the link of a machine. */
+export interface BadLink {
+  /** What the machine sends arrives this many ms later. */
+  readonly delay?: number;
+  /** The delay is up to this many ms shorter or longer. Packets keep their order. */
+  readonly jitter?: number;
+  /** This percentage of the packets that the machine sends is lost. */
+  readonly loss?: number;
+  /** Packets of more bytes are dropped silently, in both directions. */
+  readonly mtu?: number;
+}
 
 type PowerState = 'off' | 'booting' | 'running';
 
@@ -142,6 +156,7 @@ export class Lab {
     if (!musterd) args.push('--no-musterd');
     if (options.netAdmin === true) args.push('--net-admin');
     if (options.storage === true) args.push('--storage');
+    if (options.priority === true) args.push('--priority');
     if (as !== undefined) args.push('--as', as);
     if (system !== undefined) args.push('--system', system);
     if (dist !== undefined) args.push('--dist', dist);
@@ -240,6 +255,46 @@ export class Lab {
 
   async mend(machine: number): Promise<void> {
     await this.#lab(['mend', String(machine)]);
+  }
+
+  /** Replaces the faults of a machine's link, and `{}` removes them. Tests need `wirefilter`. */
+  async link(machine: number, faults: BadLink): Promise<void> {
+    const options = Object.entries(faults).flatMap(([name, value]) => [`--${name}`, `${value}`]);
+    await this.#lab(['link', String(machine), ...options]);
+  }
+
+  /** Drops all packets between two machines, which still reach the others. Tests need `nft`. */
+  async partition(machine: number, other: number): Promise<void> {
+    await this.#lab(['partition', String(machine), String(other)]);
+  }
+
+  async heal(machine: number, other: number): Promise<void> {
+    await this.#lab(['heal', String(machine), String(other)]);
+  }
+
+  /**
+   * Drops what other machines send to some ports of a machine. Tests need `nft`.
+   * @param ports - for example `8080,20000-29999`
+   */
+  async closePorts(machine: number, ports: string): Promise<void> {
+    await this.#lab(['close', String(machine), ports]);
+  }
+
+  async openPorts(machine: number): Promise<void> {
+    await this.#lab(['open', String(machine)]);
+  }
+
+  /** @param percent - of one core, for all processes of the machine together */
+  async limitCpu(machine: number, percent: number | 'max'): Promise<void> {
+    await this.#lab(['cpu', String(machine), String(percent)]);
+  }
+
+  /**
+   * Sets the wall clock of a musterd this far ahead of the true time, within 200 ms. The first call
+   * for a machine restarts its musterd, so begin with 0 if a running one has to see the step.
+   */
+  async shiftClock(machine: number, seconds: number): Promise<void> {
+    await this.#lab(['clock', String(machine), String(seconds)]);
   }
 
   /** Gives a machine another address of the lab's network until its next boot, as DHCP might. */
