@@ -4,6 +4,7 @@ import { inspect, parseArgs } from 'node:util';
 import { Lab, knownSystems } from '@muster/lab/lab';
 import { checkCoverage, checkEvidence } from './checks/check.ts';
 import { countsOf } from './counts.ts';
+import { runDistance } from './distance.ts';
 import { keepEvidence, readKeptEvidence, readSchedule } from './evidence-directory.ts';
 import type { Schedule } from './evidence-directory.ts';
 import { monotonicMs } from './evidence.ts';
@@ -37,7 +38,9 @@ const usage = `usage: npm run chaos -- [OPTION…]
   --scenario NAME    lost-server: in each round one server is lost, and nothing else fails; recovery:
                      servers are lost for good, restored and maintained, among other faults; outage: etcd
                      is unavailable for everybody, for --minutes; upgrade: every musterd is replaced,
-                     one after the other
+                     one after the other; distance: deploys and drains on three servers that are far
+                     apart, with jitter and 1 % loss, while visitors use a route
+  --round-trip MS    between the servers of the scenario distance (default 100)
   --judge DIRECTORY  checks the saved evidence of a run again
 `;
 
@@ -81,6 +84,7 @@ async function main(): Promise<number> {
       shape: { type: 'string' },
       system: { type: 'string' },
       scenario: { type: 'string' },
+      'round-trip': { type: 'string' },
       help: { type: 'boolean', short: 'h', default: false },
     },
   });
@@ -98,15 +102,18 @@ async function main(): Promise<number> {
   const plan = plans.get(values.scenario ?? '');
   if (values.scenario !== undefined && file !== null)
     throw new Error('--scenario and --schedule cannot be combined');
-  if (plan !== undefined && setup.shape !== 'installed')
+  const isDistance = values.scenario === 'distance';
+  if (values['round-trip'] !== undefined && !isDistance)
+    throw new Error('--round-trip needs --scenario distance');
+  if ((plan !== undefined || isDistance) && setup.shape !== 'installed')
     throw new Error(`--scenario ${values.scenario} needs --shape installed`);
   if (values.scenario !== undefined && plan === undefined) {
     if (values.print)
       throw new Error(`--print works with no scenario but ${[...plans.keys()].join(' and ')}`);
-    return runNamedScenario(values.scenario, {
-      setup,
-      minutes: amount('--minutes', values.minutes),
-    });
+    const minutes = amount('--minutes', values.minutes);
+    if (!isDistance) return runNamedScenario(values.scenario, { setup, minutes });
+    const roundTripMs = amount('--round-trip', values['round-trip'] ?? '100');
+    return verdict(await runDistance({ lab: await emptyLab(), minutes, roundTripMs, say }));
   }
   const problems = file === null ? [] : problemsOf(file, setup);
   if (problems.length > 0) throw new Error(`${values.schedule}: ${problems.join('; ')}`);
@@ -197,7 +204,7 @@ async function runNamedScenario(
   const scenario = scenarios.find((each) => each === name);
   if (scenario === undefined)
     throw new Error(
-      `--scenario takes ${[...plans.keys(), ...scenarios].join(' or ')}, not "${name}"`,
+      `--scenario takes ${[...plans.keys(), ...scenarios, 'distance'].join(' or ')}, not "${name}"`,
     );
   const touched = await runScenario({ ...options, lab: await emptyLab(), scenario, say });
   for (const line of touched) say(line);

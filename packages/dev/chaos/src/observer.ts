@@ -20,6 +20,7 @@ type MutableProcess = { -readonly [Key in keyof Process]: Process[Key] };
 export class Observer {
   readonly #lab: string;
   readonly #machines: number;
+  readonly #isWatched: (unit: string) => boolean;
   /** `PID START` → the process. */
   readonly #processes = new Map<string, MutableProcess>();
   /** Keys of the processes that still run. */
@@ -27,7 +28,12 @@ export class Observer {
   #timer: NodeJS.Timeout | undefined;
 
   /** @param machines - number of machines in the lab */
-  constructor(lab: string, machines: number) {
+  constructor(
+    lab: string,
+    machines: number,
+    isWatched = (unit: string) => unit.startsWith(namePrefix),
+  ) {
+    this.#isWatched = isWatched;
     this.#lab = lab;
     this.#machines = machines;
   }
@@ -106,8 +112,9 @@ export class Observer {
   #unitsOf(machine: number): { unit: string; directory: string }[] {
     for (const hierarchy of hierarchies) {
       const top = join(hierarchy, `muster-lab-${this.#lab}/m${machine}`);
-      const slices = [join(top, 'payload/system.slice'), join(top, 'system.slice')];
-      const units = slices.flatMap(unitsBelow);
+      const units = [join(top, 'payload'), top]
+        .flatMap(unitsBelow)
+        .filter(({ unit }) => this.#isWatched(unit));
       if (units.length > 0) return units;
     }
     return [];
@@ -119,8 +126,7 @@ function unitsBelow(directory: string): { unit: string; directory: string }[] {
     const path = join(directory, name);
     // systemd puts the instances of a template into a slice of their own.
     if (name.endsWith('.slice')) return unitsBelow(path);
-    const isOurs = name.startsWith(namePrefix) && name.endsWith('.service');
-    return isOurs ? [{ unit: name, directory: path }] : [];
+    return name.endsWith('.service') ? [{ unit: name, directory: path }] : [];
   });
 }
 
