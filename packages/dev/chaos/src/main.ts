@@ -15,6 +15,7 @@ import {
   impossibleFaults,
   planFaults,
   planLostServer,
+  planNetwork,
   planRecovery,
 } from './faults/plan-faults.ts';
 import { impossibleRequests } from './plan-requests.ts';
@@ -35,7 +36,9 @@ const usage = `usage: npm run chaos -- [OPTION…]
                      own-etcd: etcd runs beside the machines. A schedule names its own shape
   --system NAME      with own-etcd, what the machines boot: a release of Debian, trixie (default) or sid,
                      or host: the files of this system, whose systemd may not have soft reboots
-  --scenario NAME    lost-server: in each round one server is lost, and nothing else fails; recovery:
+  --scenario NAME    network: delay and loss, a small MTU, closed ports, a partition, little CPU and
+                     wrong clocks in turn;
+                     lost-server: in each round one server is lost, and nothing else fails; recovery:
                      servers are lost for good, restored and maintained, among other faults; outage: etcd
                      is unavailable for everybody, for --minutes; upgrade: every musterd is replaced,
                      one after the other; distance: deploys and drains on three servers that are far
@@ -47,6 +50,7 @@ const usage = `usage: npm run chaos -- [OPTION…]
 /** Unlike the other scenarios, these have rounds and are judged like a random run. */
 const plans = new Map<string, typeof planFaults>([
   ['lost-server', planLostServer],
+  ['network', planNetwork],
   ['recovery', planRecovery],
 ]);
 
@@ -109,7 +113,7 @@ async function main(): Promise<number> {
     throw new Error(`--scenario ${values.scenario} needs --shape installed`);
   if (values.scenario !== undefined && plan === undefined) {
     if (values.print)
-      throw new Error(`--print works with no scenario but ${[...plans.keys()].join(' and ')}`);
+      throw new Error(`--print works with no scenario but ${[...plans.keys()].join(', ')}`);
     const minutes = amount('--minutes', values.minutes);
     if (!isDistance) return runNamedScenario(values.scenario, { setup, minutes });
     const roundTripMs = amount('--round-trip', values['round-trip'] ?? '100');

@@ -13,6 +13,11 @@ export type Fault =
   | { readonly kind: MemberFault; readonly member: number; readonly forMs: number }
   | { readonly kind: SingleFault; readonly machine: number }
   | { readonly kind: GroupFault; readonly machines: readonly number[]; readonly forMs: number }
+  | {
+      readonly kind: 'partition';
+      readonly machines: readonly [number, number];
+      readonly forMs: number;
+    }
   | { readonly kind: StoreFault; readonly forMs: number };
 
 /**
@@ -71,7 +76,23 @@ export const machineFaults = [
   /** musterd hangs. When it continues, etcd has compacted the history that it has not seen. */
   'musterd-hang-compaction',
 ] as const;
-type MachineFault = (typeof machineFaults)[number] | LinkFault;
+type MachineFault = (typeof machineFaults)[number] | LinkFault | HostingFault;
+
+/** Faults of a machine that real hosting has. Only the scenario `network` draws them. */
+export const hostingFaults = [
+  /** What it sends is delayed by 40 to 60 ms, and 1 % is lost. */
+  'far',
+  /** Packets of more than 1,400 bytes are dropped silently. */
+  'small-mtu',
+  /** Other machines reach neither the ports of its units nor its API. */
+  'ports-closed',
+  /** It gets 10 % of a core. */
+  'little-cpu',
+  /** The wall clock of its musterd is wrong by two hours. */
+  'clock-ahead',
+  'clock-behind',
+] as const;
+export type HostingFault = (typeof hostingFaults)[number];
 
 /** The faults by which a machine is lost at once and without a word. */
 export const lossFaults = ['power-cut', 'cut', 'hang'] as const;
@@ -196,6 +217,9 @@ export function mayCountAsAbsent(fault: Fault): readonly number[] {
     case 'link-stall':
     case 'link-half-open':
     case 'link-late':
+    case 'small-mtu':
+    case 'little-cpu':
+    case 'partition':
       // The last renewal may have been up to a third of the TTL before the fault.
       return fault.forMs >= ttlMs / 2 ? machinesOf(fault) : [];
     case 'lease-lost':
@@ -205,6 +229,10 @@ export function mayCountAsAbsent(fault: Fault): readonly number[] {
     case 'musterd-stop':
     case 'link-slow':
     case 'link-halting':
+    case 'far':
+    case 'ports-closed':
+    case 'clock-ahead':
+    case 'clock-behind':
     case 'musterd-kill':
     case 'reboot':
     case 'soft-reboot':
@@ -230,6 +258,9 @@ export function mayCountAsAbsent(fault: Fault): readonly number[] {
  * units with `OnPartition=stop`, even if all machines have lost etcd.
  */
 export function mayLoseLease(fault: Fault, machine: number): boolean {
+  if (fault.kind === 'far' || fault.kind === 'ports-closed') return false;
+  // These faults can hold up the leader of etcd without ending its term.
+  if (['small-mtu', 'little-cpu', 'partition'].includes(fault.kind)) return true;
   return fault.kind.startsWith('etcd-') || machinesOf(fault).includes(machine);
 }
 

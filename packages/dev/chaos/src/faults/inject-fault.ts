@@ -1,9 +1,10 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Cluster } from '@muster/lab/cluster';
 import { waitFor } from '@muster/lab/lab';
+import type { Lab } from '@muster/lab/lab';
 import { monotonicMs } from '../evidence.ts';
 import { isLoss } from './fault.ts';
-import type { Fault, Loss, Operation, Span } from './fault.ts';
+import type { Fault, HostingFault, Loss, Operation, Span } from './fault.ts';
 import type { Links } from './links.ts';
 import type { StoreAccess } from '../store-access.ts';
 import type { StoreRecorder } from '../store-recorder.ts';
@@ -67,6 +68,19 @@ async function disturb(tools: Tools, fault: Exclude<Fault, Loss | Operation>): P
       });
     case 'crowd-cut':
       return cutCables(tools, { machines: fault.machines, way: undefined, forMs: fault.forMs });
+    case 'partition':
+      await lab.partition(...fault.machines);
+      await pause(fault.forMs);
+      return lab.heal(...fault.machines);
+    case 'far':
+    case 'small-mtu':
+    case 'ports-closed':
+    case 'little-cpu':
+    case 'clock-ahead':
+    case 'clock-behind':
+      await setHostingFault[fault.kind](lab, fault.machine, true);
+      await pause(fault.forMs);
+      return setHostingFault[fault.kind](lab, fault.machine, false);
     case 'lease-lost':
       return loseLease(tools, fault.machine);
     case 'musterd-kill':
@@ -112,6 +126,19 @@ async function disturb(tools: Tools, fault: Exclude<Fault, Loss | Operation>): P
       return lab.etcd('mend', fault.member);
   }
 }
+
+const setHostingFault: Record<
+  HostingFault,
+  (lab: Lab, machine: number, isOn: boolean) => Promise<void>
+> = {
+  far: (lab, machine, isOn) => lab.link(machine, isOn ? { delay: 50, jitter: 10, loss: 1 } : {}),
+  'small-mtu': (lab, machine, isOn) => lab.link(machine, isOn ? { mtu: 1400 } : {}),
+  'ports-closed': (lab, machine, isOn) =>
+    isOn ? lab.closePorts(machine, '20000-29999,49153') : lab.openPorts(machine),
+  'little-cpu': (lab, machine, isOn) => lab.limitCpu(machine, isOn ? 10 : 'max'),
+  'clock-ahead': (lab, machine, isOn) => lab.shiftClock(machine, isOn ? 7200 : 0),
+  'clock-behind': (lab, machine, isOn) => lab.shiftClock(machine, isOn ? -7200 : 0),
+};
 
 async function cutCables(
   { cluster: { lab } }: Tools,

@@ -12,6 +12,8 @@ const wholeMachine: readonly Fault['kind'][] = [
   'cut-in',
   'cut-out',
   'crowd-cut',
+  'small-mtu',
+  'little-cpu',
 ];
 
 /** After a server is back, its member of etcd needs this long to start and to find the others. */

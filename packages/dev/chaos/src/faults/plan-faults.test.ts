@@ -1,11 +1,12 @@
 import * as fc from 'fast-check';
-import { machinesOf } from './fault.ts';
+import { hostingFaults, machinesOf } from './fault.ts';
 import {
   lengthOf,
   impossibleFaults,
   isLossRound,
   planFaults,
   planLostServer,
+  planNetwork,
   planRecovery,
 } from './plan-faults.ts';
 import { impossibleRequests, planRequests } from '../plan-requests.ts';
@@ -49,6 +50,18 @@ test.each([
 ])('a few hundred rounds of the shape %s have its %i kinds of faults', (_, count, layout) => {
   const rounds = Array.from({ length: 600 }, (_, round) => planFaults(1, round, layout));
   expect(new Set(rounds.flat().map(({ fault }) => fault.kind)).size).toBe(count);
+});
+
+test('seven rounds of the scenario network are possible, and have all its faults', async () => {
+  await fc.assert(
+    fc.property(fc.nat(), (seed) => {
+      const rounds = Array.from({ length: 7 }, (_, i) => planNetwork(seed, i + 1, installed));
+      expect(rounds.flatMap((faults) => impossibleFaults(faults, installed))).toEqual([]);
+      expect(new Set(rounds.map(([first]) => first?.fault.kind))).toEqual(
+        new Set([...hostingFaults, 'partition']),
+      );
+    }),
+  );
 });
 
 test('every fourth round is an undisturbed loss, and so is every round of lost-server', async () => {

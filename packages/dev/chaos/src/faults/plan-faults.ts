@@ -2,6 +2,7 @@ import type { Random } from '@muster/sim/random';
 import {
   calmBeforeMs,
   groupFaults,
+  hostingFaults,
   isAimed,
   isComeback,
   isLoss,
@@ -59,6 +60,30 @@ export function planFaults(seed: number, round: number, layout: LabLayout): read
 export function planLostServer(seed: number, round: number): readonly TimedFault[] {
   const random = randomFor(seed, 'lost-server', round);
   return undisturbedLoss(random, round % 2 === 1 ? 'leader' : 'follower');
+}
+
+/**
+ * Draws a round of the scenario `network`. The faults of real hosting and a partition take turns, and
+ * half of the rounds also have an ordinary fault of another machine, which is no server.
+ */
+export function planNetwork(seed: number, round: number, layout: LabLayout): readonly TimedFault[] {
+  const random = randomFor(seed, 'network', round);
+  const [machine = 1, other = 2] = some(random, range(layout.machines), 2);
+  const kind = hostingFaults[round % (hostingFaults.length + 1)];
+  const forMs = whole(random, 12_000, 25_000);
+  const fault: Fault =
+    kind === undefined
+      ? { kind: 'partition', machines: [machine, other], forMs }
+      : { kind, machine, forMs };
+  const worker = range(layout.machines)
+    .slice(layout.servers)
+    .find((each) => !machinesOf(fault).includes(each));
+  if (worker === undefined || random.chance(0.5)) return [{ atMs: 0, fault }];
+  const atMs = whole(random, 0, burstMs);
+  return [
+    { atMs: 0, fault },
+    { atMs, fault: machineFault(random, worker, layout) },
+  ];
 }
 
 /**
