@@ -57,7 +57,10 @@ test('the wall clock of a running musterd can be shifted', async () => {
   const mainPid = (): Promise<string> => lab.sh(3, 'systemctl show -P MainPID musterd');
   const before = await mainPid();
   await lab.shiftClock(3, -7200);
-  await untilText(() => lab.sh(3, 'journalctl -q -u musterd -o cat'), /clock/);
+  await untilText(
+    () => lab.sh(3, 'journalctl -q -u musterd -o cat'),
+    /clock of this machine was set/,
+  );
   expect(await mainPid()).toBe(before);
   const times = 'JSON.stringify([Date.now(), +new Date(), +new Date(5)])';
   const shown = await lab.sh(3, `node -r /etc/lab-clock.cjs -p ${quote(times)}`);
