@@ -1,10 +1,12 @@
 // lab: alone
-// needs: root:bare-trixie deb
+// needs: root:bare-trixie deb nft wirefilter
 // suite: nightly
 import { Lab, testLabName } from '@muster/lab/lab';
 import { countsOf } from './counts.ts';
 import type { TimedFault } from './faults/fault.ts';
+import { planNetwork } from './faults/plan-faults.ts';
 import { runChaos } from './run.ts';
+import { layoutFor } from './shape.ts';
 
 jest.setTimeout(480_000);
 
@@ -21,7 +23,7 @@ const faults: readonly TimedFault[] = [
 ];
 
 const lab = new Lab(testLabName('chaos'));
-afterAll(() => lab.down());
+afterEach(() => lab.down());
 
 test('a round of faults in the installed cluster causes no violation', async () => {
   const { evidence, violations } = await runChaos({
@@ -42,3 +44,16 @@ test('a round of faults in the installed cluster causes no violation', async () 
     evidence.changes.some(({ key, record }) => key.startsWith('machine/') && record === null),
   ).toBe(true);
 });
+
+test('each fault of real hosting alone causes no violation', async () => {
+  const setup = { shape: 'installed' } as const;
+  const { evidence, violations } = await runChaos({
+    lab,
+    setup,
+    seed: 1,
+    faultsOf: (round) => (round <= 7 ? planNetwork(1, round, layoutFor(setup)).slice(0, 1) : null),
+    say: () => undefined,
+  });
+  expect(violations).toEqual([]);
+  expect(evidence.faults).toHaveLength(7);
+}, 900_000);
