@@ -12,6 +12,7 @@ import type { PackageUpdates } from '../model/package-updates.ts';
 import type { Project } from '../model/project.ts';
 import type { Reachability } from '../model/reachability.ts';
 import type { RouteHost, AcmeAccount } from '../model/route.ts';
+import type { StopGuard } from '../model/stop-guard.ts';
 import type { TimerWrite } from '../model/timer.ts';
 import type { Digest } from '../model/bundle.ts';
 import type { Revision } from '../model/unit.ts';
@@ -52,6 +53,8 @@ export interface PlacementChange {
    * late could otherwise give one more copy a file that has failed meanwhile.
    */
   readonly whileChange?: { readonly name: string; readonly modRevision: Revision };
+  /** Present if the change stops or restarts a copy because of what the machines report. */
+  readonly guard?: StopGuard;
   /** The expected mod revision of `home/<unit>`, or 0 if the record must not exist. */
   readonly pinRevision?: Revision;
   /** The new pin, or null to remove it. The write compares `pinRevision`, which defaults to 0. */
@@ -84,6 +87,8 @@ export interface RebootTaskWrite {
   readonly lastCordon: Revision;
   /** The group's new record, with the expected mod revision, if the step changes it too. */
   readonly packages?: PackageUpdates;
+  /** Present if the step permits the reboot. */
+  readonly guard?: StopGuard;
 }
 
 /** One write of a rollout. It succeeds only if the project still has `project.modRevision`. */

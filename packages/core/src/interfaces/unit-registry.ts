@@ -11,6 +11,7 @@ import type { FirewallSettings } from '../model/firewall.ts';
 import type { StickyPinFields } from '../model/pin.ts';
 import type { MachineLoss, Machine, OperatorMetadata } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
+import type { StopGuard } from '../model/stop-guard.ts';
 import type { DesiredState, Origin, Revision, Unit } from '../model/unit.ts';
 import type { RouteClaimWrite, RouteHost } from '../model/route.ts';
 import type { Policy } from '../model/cluster-settings.ts';
@@ -64,6 +65,8 @@ export interface UnitWrite {
   readonly needsStoredText?: true;
   /** Who destroys the unit, for the event that users see. */
   readonly destroyedBy?: Origin;
+  /** Present if the leader destroys the unit because others have taken over. */
+  readonly guard?: StopGuard;
 }
 
 /** The revision of the transaction, or `conflict` if the record had changed and was not written. */

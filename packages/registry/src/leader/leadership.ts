@@ -41,7 +41,7 @@ import { encodeNotified } from '../records/notify-codec.ts';
 import { rolloutWrites } from '../records/project-writes.ts';
 import { encodeReachability } from '../records/reachability-codec.ts';
 import { encodeRestore, keptCopyReleaseWrite } from '../records/restore-codec.ts';
-import { machineLossWrite, unitRecordWrite } from '../records/unit-writes.ts';
+import { expectedBy, machineLossWrite, unitRecordWrite } from '../records/unit-writes.ts';
 import { encodeRouteHost } from '../records/route-codec.ts';
 import { encodeTimer } from '../records/timer-codec.ts';
 import { encodeBundleReplicas } from '../records/bundle-codec.ts';
@@ -445,7 +445,7 @@ function toResult({ type }: WriteOutcome): CommitResult {
 
 function rebootTaskWrite(
   keys: EtcdKeyBuilder,
-  { record, machineRevision, group, lastCordon, packages }: RebootTaskWrite,
+  { record, machineRevision, group, lastCordon, packages, guard }: RebootTaskWrite,
 ): ConditionalWrite {
   const key = keys.maintenance(record.machine);
   const nonce = newNonce();
@@ -458,6 +458,7 @@ function rebootTaskWrite(
       [keys.updates(group.name), group.modRevision],
       [keys.lastCordon, lastCordon],
       ...(packages ? [[packagesKey, packages.modRevision] as const] : []),
+      ...expectedBy(keys, guard),
     ]),
     ops: [
       isEmpty ? remove(key) : put(key, encodeMaintenance(record, nonce)),

@@ -11,6 +11,7 @@ import { newNonce } from '../store/nonce.ts';
 import { inChunks, put, remove } from '../store/store.ts';
 import type { Delete, Put } from '../store/store.ts';
 import { chunksFittingTxn } from '../records/txn-chunks.ts';
+import { expectedBy } from '../records/unit-writes.ts';
 
 export function placementWrite(
   { keys, fence }: { readonly keys: EtcdKeyBuilder; readonly fence: Revision },
@@ -41,6 +42,7 @@ export function placementWrite(
       return [keys.loss(machine), revision];
     }),
     ...(change.lastCordon === undefined ? [] : [[keys.lastCordon, change.lastCordon] as const]),
+    ...expectedBy(keys, change.guard),
   ]);
   if (pin !== undefined || pinRevision !== undefined) {
     expect.set(keys.home(unit), pinRevision ?? 0);
@@ -77,8 +79,9 @@ export function splitLargeWrite(
   { expect, ops, nonce, audit = [] }: ConditionalWrite,
 ): ConditionalWrite[] {
   // Besides its machines, each part compares the leader, the unit, the placement, the pin, the
-  // runs, the rolling update and the last cordon.
-  const size = etcdTxnLimits.maxOps - 7;
+  // runs, the rolling update, the last cordon and two keys for each copy of a guard.
+  const states = [...expect.keys()].filter((key) => keys.path(key).type === 'state');
+  const size = etcdTxnLimits.maxOps - 7 - 2 * states.length;
   return inChunks(ops, size).map((some) => {
     const removed = new Set(some.flatMap(({ type, key }) => (type === 'delete' ? [key] : [])));
     const ownAudit = audit.filter((entry) => {
@@ -102,7 +105,9 @@ function expectedWithout(
   const expected = new Map(all);
   for (const { key } of others) {
     const path = keys.path(key);
-    if (path.type === 'assignment') expected.delete(keys.machine(path.machine));
+    if (path.type !== 'assignment') continue;
+    expected.delete(keys.machine(path.machine));
+    expected.delete(keys.state(path.machine, path.unit));
   }
   return expected;
 }

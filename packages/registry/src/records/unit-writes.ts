@@ -3,6 +3,7 @@ import type {
   MachineLossWrite,
   UnitWrite,
 } from '@muster/core/interfaces/unit-registry';
+import type { StopGuard } from '@muster/core/model/stop-guard';
 import { newNonce } from '../store/nonce.ts';
 import { put } from '../store/store.ts';
 import { encodeLoss, encodeUnit } from './codec.ts';
@@ -14,14 +15,25 @@ import type { EtcdKeyBuilder } from './keys.ts';
 /** Writes a unit together with its file, or destroys it. */
 export function unitRecordWrite(
   keys: EtcdKeyBuilder,
-  { name, expect, set, destroyedBy }: UnitWrite,
+  { name, expect, set, destroyedBy, guard }: UnitWrite,
 ): ConditionalWrite {
   const write = recordWrite(keys.unit(name), expect, set, (unit, nonce) =>
     encodeUnit(unit, nonce, name),
   );
   if (set !== null) return { ...write, ops: [put(keys.file(set.hash), set.file), ...write.ops] };
-  if (destroyedBy === undefined) return write;
-  return { ...write, audit: [{ type: 'destroyed', unit: name, origin: destroyedBy }] };
+  const guarded = { ...write, expect: new Map([...write.expect, ...expectedBy(keys, guard)]) };
+  if (destroyedBy === undefined) return guarded;
+  return { ...guarded, audit: [{ type: 'destroyed', unit: name, origin: destroyedBy }] };
+}
+
+/** Returns the entries of `ConditionalWrite.expect` for a guard. */
+export function expectedBy(keys: EtcdKeyBuilder, guard?: StopGuard): [string, number][] {
+  if (guard === undefined) return [];
+  const copies = guard.copies.flatMap((copy): [string, number][] => [
+    [keys.state(copy.machine, copy.unit), copy.stateRevision],
+    [keys.placement(copy.unit), copy.placementRevision],
+  ]);
+  return [[keys.lastCordon, guard.lastCordon], ...copies];
 }
 
 /** The write fails if the machine is present: only an absent machine can be marked as lost. */

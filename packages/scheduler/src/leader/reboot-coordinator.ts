@@ -2,6 +2,7 @@ import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { RebootTaskWrite } from '@muster/core/interfaces/leadership';
 import type { MaintenanceTask } from '@muster/core/model/maintenance';
 import { osUpdatesRequester } from '@muster/core/model/package-updates';
+import type { StopGuard } from '@muster/core/model/stop-guard';
 import type { EtcdMember } from '@muster/core/model/update';
 import { rebootWindowState } from '@muster/core/updates/window';
 import type { Model } from '../model/model.ts';
@@ -10,6 +11,7 @@ import { decideReboots } from '../reboots/decide-reboots.ts';
 import { etcdMembersUnknownReason } from '../reboots/etcd-rule.ts';
 import { waitUntilVisible } from './read-your-writes.ts';
 import { earliestDeadline } from '../placement/up-timer.ts';
+import { budgetGroupOf, stopGuard } from './stop-guards.ts';
 import type { TermContext } from './scheduler-options.ts';
 
 type Decided = Reboot & RebootDecision;
@@ -45,7 +47,9 @@ export class RebootCoordinator {
     const step = firstStep(decided);
     if (step === undefined) return wakeAt;
     const change = rebootTaskWrite(model.snapshot, step.id, step.task.group, step);
-    if ((await leadership.writeTask(change)) !== 'committed')
+    const permits = step.next?.state === 'rebooting' && step.task.state !== 'rebooting';
+    const guard = permits && { guard: rebootGuard(model, step.id) };
+    if ((await leadership.writeTask({ ...change, ...guard })) !== 'committed')
       return clock.monotonic() + probeEveryMs;
     const { id: machine, next, why } = step;
     const fields = { machine, state: next?.state ?? 'ended', why, problem: next?.problem };
@@ -103,6 +107,13 @@ export class RebootCoordinator {
     for (const other of all) if (other.task.group === task.group) this.#tried.add(other.id);
     this.#tried.delete(id);
   }
+}
+
+function rebootGuard(model: Model, id: string): StopGuard {
+  const units = [...(model.assigned.get(id) ?? [])].flatMap((unit) => [
+    ...budgetGroupOf(model, unit),
+  ]);
+  return stopGuard(model.snapshot, new Set(units), ({ machine }) => machine === id);
 }
 
 /** Picks the first step to write. A machine keeps its place in the queue while etcd is probed. */

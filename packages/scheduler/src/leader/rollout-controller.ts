@@ -1,11 +1,12 @@
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { RolloutWrite } from '@muster/core/interfaces/leadership';
-import { isRolledOut } from '@muster/core/projects/pending-writes';
+import { currentProjectRevision, isRolledOut } from '@muster/core/projects/pending-writes';
 import { clearUnitFactsCache } from '@muster/core/unit-facts/unit-facts';
 import { nextRolloutStep } from '../rollouts/next-step.ts';
 import { waitUntilVisible } from './read-your-writes.ts';
 import type { UpSinceTimes } from '../placement/up-timer.ts';
 import type { TermContext } from './scheduler-options.ts';
+import { isGuardOutdated, stopGuard } from './stop-guards.ts';
 
 /** The most steps per project and pass. A rollout needs five, and the rest allows for conflicts. */
 const maxSteps = 7;
@@ -79,7 +80,7 @@ export class RolloutController {
         this.#resting.set(name, { modRevision: project.modRevision, until });
         return wakeAt;
       }
-      await this.#write(step);
+      await this.#write(guardDestroys(snapshot, step));
     }
     return clock.monotonic() + retryMs;
   }
@@ -87,13 +88,26 @@ export class RolloutController {
   async #write(step: RolloutWrite): Promise<void> {
     const { view, leadership, log } = this.#context;
     const result = await leadership.writeRollout(step);
-    await waitUntilVisible(this.#context, () => isOutdated(step, view.snapshot()));
+    const guard =
+      step.type === 'units' && result === 'conflict' ? step.writes[0]?.guard : undefined;
+    const isSeen = (): boolean =>
+      isOutdated(step, view.snapshot()) || isGuardOutdated(view.snapshot(), guard);
+    await waitUntilVisible(this.#context, isSeen);
     if (result !== 'committed') return;
     const { name: project, revision } = step.project;
     if (step.type === 'units')
       log.info({ project, revision, units: step.writes.length }, 'rolling out');
     else if (isRolledOut(step.project)) log.info({ project, revision }, 'a rollout is complete');
   }
+}
+
+/** Lets a step destroy units only while those of the new revision that are up stay so. */
+function guardDestroys(snapshot: ClusterSnapshot, step: RolloutWrite): RolloutWrite {
+  if (step.type !== 'units' || step.writes.some(({ set }) => set !== null)) return step;
+  const going = new Set(step.writes.map(({ name }) => name));
+  const staying = currentProjectRevision(snapshot, step.project)?.units.keys() ?? [];
+  const guard = stopGuard(snapshot, [...staying, ...going], ({ unit }) => going.has(unit));
+  return { ...step, writes: step.writes.map((write) => ({ ...write, guard })) };
 }
 
 /** Whether the snapshot shows this step's writes, or the writes that conflicted with them. */

@@ -1,4 +1,5 @@
 import type { UnitWrite } from '@muster/core/interfaces/unit-registry';
+import { withoutSurgePrefix } from '@muster/core/unit-file/surge-name';
 import type { Model } from '../model/model.ts';
 import type { FailedMachineTimes } from '../placement/plan.ts';
 import { CopyUptimeTimer, earliestDeadline } from '../placement/up-timer.ts';
@@ -6,6 +7,7 @@ import type { UpSinceTimes } from '../placement/up-timer.ts';
 import { planSurgeCopies } from '../surge/plan-surge-copies.ts';
 import { waitUntilVisible } from './read-your-writes.ts';
 import type { TermContext } from './scheduler-options.ts';
+import { budgetGroupOf, isGuardOutdated, stopGuard } from './stop-guards.ts';
 
 /** Creates and destroys the surge copies of blue-green updates, for one term of a leader. */
 export class SurgeController {
@@ -21,7 +23,14 @@ export class SurgeController {
     const { clock } = this.#context;
     const timer = new CopyUptimeTimer({ now: clock.monotonic(), arrivals: this.#arrivals });
     const origin = { by: 'muster', at: clock.now() };
-    const writes = planSurgeCopies({ model, surges, failed, timer, origin });
+    const writes = planSurgeCopies({ model, surges, failed, timer, origin }).map((write) => {
+      if (write.set !== null) return write;
+      const units = [write.name, ...budgetGroupOf(model, withoutSurgePrefix(write.name))];
+      return {
+        ...write,
+        guard: stopGuard(model.snapshot, units, ({ unit }) => unit === write.name),
+      };
+    });
     this.#arrivals = timer.arrivals;
     return { writes, wakeAt: earliestDeadline(timer.deadlines) };
   }
@@ -31,7 +40,9 @@ export class SurgeController {
     const { view, leadership, log } = this.#context;
     const isSeen = (): boolean =>
       writes.every(
-        ({ name, expect }) => (view.snapshot().units.get(name)?.modRevision ?? 0) !== expect,
+        ({ name, expect, guard }) =>
+          (view.snapshot().units.get(name)?.modRevision ?? 0) !== expect ||
+          isGuardOutdated(view.snapshot(), guard),
       );
     try {
       await leadership.writeSurgeCopies(writes);

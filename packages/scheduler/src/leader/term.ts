@@ -27,6 +27,7 @@ import { RebootCoordinator } from './reboot-coordinator.ts';
 import { RestoreController } from './restore-controller.ts';
 import type { TermContext } from './scheduler-options.ts';
 import { RolloutController } from './rollout-controller.ts';
+import { guardStops, isGuardOutdated } from './stop-guards.ts';
 import { SurgeController } from './surge-controller.ts';
 import { orderChangesForCommit } from './write-order.ts';
 import { countMaintenanceAndMoves } from './plan-counts.ts';
@@ -223,7 +224,9 @@ export class LeaderTerm {
   /** If etcd has refused changes, the view was stale. It has to catch up before the next plan. */
   async #catchUpAfterConflicts(refused: PlacementChange[], revision: Revision): Promise<void> {
     const before = this.#conflicts;
-    this.#conflicts = new Map(refused.map(({ unit }) => [unit, (before.get(unit) ?? 0) + 1]));
+    const snapshot = this.#context.view.snapshot();
+    const unexplained = refused.filter(({ guard }) => !isGuardOutdated(snapshot, guard));
+    this.#conflicts = new Map(unexplained.map(({ unit }) => [unit, (before.get(unit) ?? 0) + 1]));
     const inARow = this.#conflicts.values().reduce((a, b) => Math.max(a, b), 0);
     if (inARow === 1) await waitForRevision(this.#context, revision + 1);
     if (inARow > 1) await rereadCluster(this.#context);
@@ -249,7 +252,11 @@ export class LeaderTerm {
     const deadlines = timed.map((each) => each.wakeAt);
     this.#launches.planned(report, plan);
     return {
-      plan: { ...plan, wakeAt: earliestDeadline(deadlines) },
+      plan: {
+        ...plan,
+        changes: guardStops(model, plan.changes),
+        wakeAt: earliestDeadline(deadlines),
+      },
       addresses,
       bundleReplicas,
       routes,

@@ -30,7 +30,7 @@
  * These rules must always hold:
  *
  * - A decision may be out of date when its move begins. So the constraints are checked again then,
- *   and so is `MaxUnavailable=` before a rolling update or an unforced drain stops a unit.
+ *   and so is `MaxUnavailable=` before a rolling update, a rebalance or an unforced drain stops a unit.
  * - No old copy of a `successor-first` move is given up until all new ones have proved themselves,
  *   so that the units can go back together.
  * - A leader that inherits such a move keeps the old copies for one more lease time
@@ -245,8 +245,7 @@ function hasFailedItsChange({ snapshot }: Model, { unit, machine, hash }: Assign
 
 /** Whether the units may be stopped whatever `MaxUnavailable=` says. */
 function isExempt(model: Model, move: StartedMove): boolean {
-  // A rebalance has already checked the limit when it chose the move.
-  if (!('asker' in move)) return true;
+  if (!('asker' in move)) return false;
   const { asker, failedOn } = move as RequestedMove;
   if (asker.type === 'rolling') return false;
   // A unit that has failed on its new machine is down already.
@@ -265,7 +264,8 @@ function stopRefusal(
   const units = launched.flatMap((name) => model.specs.get(name) ?? []);
   for (const unit of isExempt(model, move) ? [] : units) {
     const refusal = budget.refusal(unit);
-    if (refusal !== null) return refusal;
+    // A rebalance does not wait, because it can choose another move.
+    if (refusal !== null) return 'asker' in move ? refusal : { ...refusal, isFinal: true };
   }
   for (const unit of units) budget.spend(unit);
   return null;
