@@ -174,12 +174,14 @@ test('a rebalance does not stop the last instance', async () => {
 test('the machine of the last instance may not reboot', async () => {
   await launch('Sticky=yes');
   const { id } = await machineOf(first);
+  const tasks = new Set<string | null>();
+  cluster.onCommit = () => tasks.add(cluster.store.value(`/muster/maintenance/${id}`));
   await delay(
     /^put \S+maintenance.*"rebooting"/,
     () => requestReboot(writer(), id, {}),
     () => crash(second),
   );
-  expect((await cluster.snapshot()).maintenance.get(id)?.task?.state).toBe('draining');
+  expect([...tasks].join()).not.toContain('"rebooting"');
 });
 
 test('a rollout keeps the old unit if the new one has crashed', async () => {
