@@ -343,7 +343,14 @@ export function describePresenceContract(name: string, make: () => Promise<Store
         withdraw: machines.map((machine) => ({ machine, reason: `because of ${machine}` })),
         placement: null,
       };
-      expect(await leadership.commit([withdrawal])).toEqual(['committed']);
+      const guarded = (stateRevision: number): PlacementChange => {
+        const { unit, placementRevision } = withdrawal;
+        const copy = { unit, placementRevision, stateRevision };
+        const copies = machines.slice(0, 30).map((machine) => ({ ...copy, machine }));
+        return { ...withdrawal, guard: { copies, lastCordon: 0 } };
+      };
+      expect(await leadership.commit([guarded(1)])).toEqual(['conflict']);
+      expect(await leadership.commit([guarded(0)])).toEqual(['committed']);
       expect((await b.units.detail('g.service'))?.assignments).toEqual([]);
       // The change takes several transactions. Each has the audit entries for what it removes.
       const removed: string[] = [];
