@@ -8,12 +8,14 @@ import type { Registry } from '@muster/registry/registry';
 import type { MachineAcceptance } from '@muster/servers/notices/machine-acceptance';
 import type { RootLog } from '@muster/telemetry/log';
 import type { Metrics } from '@muster/telemetry/metrics';
+import type { WatchedClock } from './presence/clock-trust.ts';
 import type { ConfigReloadQueue } from './reload/reload-requests.ts';
 import type { SdNotifier } from './service-manager/sd-notify.ts';
 import type { StopDeadline } from './service-manager/stop-deadline.ts';
 
 /** What `main.ts` sets up for `runDaemon`. */
 export interface DaemonOptions extends Omit<ComponentContext, 'running'> {
+  readonly clock: WatchedClock;
   readonly log: RootLog;
   /** True if this musterd runs units, or still has to remove units from the machine. */
   readonly hasAgent: boolean;

@@ -47,6 +47,8 @@ export function createLeaderLoops(
 
     run: async (access, signal) => {
       const { view } = access;
+      const { clock, running } = context;
+      using _term = clock.whileLeading(running.machine.id, () => view.snapshot().machines);
       const mergeAssets = (merges: readonly AssetMerge[]) =>
         storeMergedAssets({ ...control, signal }, merges, undefined);
 

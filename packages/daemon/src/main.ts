@@ -22,6 +22,7 @@ import type { RootLog } from '@muster/telemetry/log';
 import { checkConfiguredCertificates } from './certificate-warnings.ts';
 import { parseCommandLine, usageText } from './command-line.ts';
 import { openCheckpointStore } from './create-agent.ts';
+import { WatchedClock } from './presence/clock-trust.ts';
 import { unsetListenFdsEnv, inheritedSockets } from './service-manager/inherited-sockets.ts';
 import { createSdNotifier } from './service-manager/sd-notify.ts';
 import { StopDeadline, stopWithinMs } from './service-manager/stop-deadline.ts';
@@ -120,7 +121,7 @@ async function run(flags: DaemonFlags): Promise<void> {
       {
         config,
         hasAgent,
-        clock: createClock(),
+        clock: new WatchedClock(createClock()),
         log,
         env: process.env,
         sdNotify,

@@ -15,6 +15,7 @@ import { UnitStartMarkers } from '@muster/data/machine/start-markers';
 import { watchUfw } from '@muster/network/firewall/ufw-watch';
 import type { MachineSelfReport } from '@muster/registry/presence/presence-record';
 import { fallbackAddress, watchForAddressLoss } from '@muster/membership/address/watch-address';
+import { bootTimeWriter } from './presence/clock-trust.ts';
 import { watchClockSkew } from './presence/clock-watch.ts';
 import { watchDataDisks } from './presence/data-disk-watch.ts';
 import { hasLessFreeSpace, watchDiskWritable } from './presence/disk-watch.ts';
@@ -59,7 +60,11 @@ export async function watchMachineProblems(
       return fetchServerTime(url, { signal, ...(tls !== null && { tls: await readApiTls(tls) }) });
     },
     onStep: () => member?.checkCertificates(),
-    onSkew: (clockSkew: MachineSelfReport['clockSkew']) => updateMachine({ clockSkew }),
+    onSkew: (clockSkew: MachineSelfReport['clockSkew']) => {
+      clock.differsFromLeader = clockSkew !== undefined;
+      updateMachine({ clockSkew });
+    },
+    onChecked: bootTimeWriter(running.config.runtime, context),
   };
   const data = {
     unitData: () => agent?.unitData() ?? new Map(),

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ClusterAuthServices } from '@muster/control/common/cluster-access';
 import type { ControlContext } from '@muster/control/common/context';
+import { isClockTrusted } from '@muster/core/runtime/clock';
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import { untilAborted } from '@muster/core/runtime/signals';
@@ -172,7 +173,10 @@ function createMembershipLoops(
   const renew = async (): Promise<void> => {
     const servers = membership.servers.map((address) => serviceUrl(address, 'api'));
     const request = { state, membership, servers, access: registry.access, now: clock.now() };
-    hasUnusedCertificates ||= await renewCertificatesIfDue(request);
+    hasUnusedCertificates ||= await renewCertificatesIfDue({
+      ...request,
+      isClockTrusted: isClockTrusted(clock),
+    });
     if (!hasUnusedCertificates) return;
     admin.store.reconfigure(await readEtcdOptions(membership, state));
     await reloadApi();

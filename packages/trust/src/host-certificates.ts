@@ -18,11 +18,16 @@ export function createRouteCa(now: number): Promise<CaKeyPair> {
   });
 }
 
-/** Returns a web server's certificate as PEM. It is backdated a day, for clocks that are behind. */
+/**
+ * Returns a web server's certificate as PEM. It is backdated a day, for clients whose clock is behind.
+ * @param isLongBackdated - makes that 300 days, in case this clock is ahead. Together with the
+ * lifetime, that stays below the 398 days that some clients accept.
+ */
 export async function issueDomainCertificate(
   authority: CaKeyPair,
   { publicKey: spki, host }: { readonly publicKey: Buffer; readonly host: string },
   now: number,
+  { isLongBackdated = false } = {},
 ): Promise<string> {
   const x509 = await loadX509();
   const signer = await importKeys(authority.key);
@@ -31,7 +36,7 @@ export async function issueDomainCertificate(
     serialNumber: createSerialNumber(0),
     subject: [{ O: ['muster'] }, ...commonNameOf(host)],
     issuer: new x509.X509Certificate(authority.cert).subjectName,
-    notBefore: new Date(now - dayMs),
+    notBefore: new Date(now - (isLongBackdated ? 300 : 1) * dayMs),
     notAfter: new Date(now + lifeMs),
     signingAlgorithm: ecdsaP256,
     publicKey,

@@ -53,6 +53,8 @@ interface WantedToken extends Rights {
   /** How long the token is valid. Defaults to 24 hours. */
   readonly validMs?: number;
   readonly origin: RequesterAndTime;
+  /** Expired tokens are not removed, because the time of `origin` may be wrong. */
+  readonly keepsExpired?: boolean;
 }
 
 /** Stores a new token, and removes those that have expired. */
@@ -79,7 +81,7 @@ export async function createToken(
   }
   const { api } = await readAuthorities(registry);
   if (name !== null) assertOneRolePerName(await registry.holder(name), wanted, origin.at);
-  for (const stored of await registry.tokens()) {
+  for (const stored of wanted.keepsExpired ? [] : await registry.tokens()) {
     // An expired token stays while `status` may report it, so that revoking it can end that.
     const keptMs = isLongLivedToken(stored) ? tokenInUseMs : 0;
     if (stored.expiresAt + keptMs <= origin.at) await registry.deleteToken(stored.hash);

@@ -59,6 +59,7 @@ export class TrustedCluster {
   };
   /** Added to the clocks of the servers. */
   aheadMs = 0;
+  isClockTrusted = true;
   listedServers: readonly string[] | null = null;
   first!: Served;
   readonly #dir = mkdtempSync(path.join(tmpdir(), 'muster-trust-'));
@@ -142,6 +143,7 @@ export class TrustedCluster {
         ...realClock(),
         now: () => Date.now() + this.aheadMs,
         monotonic: () => performance.now() + this.aheadMs,
+        isTrusted: () => this.isClockTrusted,
       },
       log: silentLog(),
       audit: (fields) => void this.audit.push(fields),

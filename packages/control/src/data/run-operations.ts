@@ -2,6 +2,7 @@ import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/clust
 import { canUndoDataRestore, dataOperationHelperPrefix } from '@muster/core/model/data-operation';
 import type { DataOperation } from '@muster/core/model/data-operation';
 import { isRestorePending } from '@muster/core/recovery/restore';
+import { nowForExpiry } from '@muster/core/runtime/clock';
 import { CommandFailedError } from '@muster/core/runtime/command-errors';
 import { messageOf } from '@muster/core/runtime/errors';
 import { warnOnce } from '@muster/core/runtime/log';
@@ -135,7 +136,7 @@ async function expire(
   const { unit, phase, endedAt = 0, modRevision } = record;
   // Only the record knows the way back to the data that a restore has replaced.
   if (canUndoDataRestore(record) && snapshot.units.has(unit)) return;
-  if (phase === 'over' && clock.now() - endedAt > keepResultMs)
+  if (phase === 'over' && nowForExpiry(clock) - endedAt > keepResultMs)
     await units.dataOperations.write(unit, null, modRevision);
 }
 

@@ -198,6 +198,8 @@ export interface Canary {
     readonly forgiven: readonly string[];
     /** When the leader began to move services there, and then when it ended. In ms since the epoch. */
     readonly since: number;
+    /** The time from `since` to the leader's last save, by which it notices a wrong wall clock. */
+    readonly elapsedMs?: number;
     /** The services that the machine lacked when the moves ended. The soak time counts from then. */
     readonly unexercised?: readonly string[];
     /** The services that have crashed once, for which the soak began again. */

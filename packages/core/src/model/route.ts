@@ -125,6 +125,11 @@ export interface RouteCertificate {
   readonly isTemporary?: true | undefined;
 }
 
+/** Returns the lifetime by which a certificate is renewed, without the long backdating of the internal CA. */
+export function certificateLifetimeMs({ notBefore, notAfter, source }: RouteCertificate): number {
+  return Math.min(notAfter - notBefore, source === 'internal' ? 91 * 24 * 3600_000 : Infinity);
+}
+
 /**
  * The state of the proxy of an ingress machine, stored under `proxy/<machine>` on that machine's
  * lease. An ingress machine is one that runs the unit with `Proxy=`.

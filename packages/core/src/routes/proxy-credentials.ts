@@ -20,8 +20,8 @@ export function hostOfDirectives(name: string): string | null {
 
 /**
  * Returns a function that finds the certificate for a host. An operator's certificate wins, unless
- * it has expired and the leader has obtained one that is not temporary. Among several, the last to
- * expire wins.
+ * it has expired and the leader has obtained one that is neither temporary nor expired. Among several,
+ * the last to expire wins.
  * @param now - in ms since the epoch
  */
 export function certificateFinder(
@@ -40,7 +40,8 @@ export function certificateFinder(
     if (own !== undefined && own.certificate.notAfter > now) return own;
     const issued = credentials.get(hostCredentialName('issued', host));
     if (!hasCertificate(issued)) return own ?? null;
-    return issued.certificate.isTemporary ? (own ?? issued) : issued;
+    const { isTemporary, notAfter } = issued.certificate;
+    return isTemporary || notAfter <= now ? (own ?? issued) : issued;
   };
 }
 

@@ -1,3 +1,4 @@
+import { certificateLifetimeMs } from '../model/route.ts';
 import { isWildcardHost } from '../model/route.ts';
 import type { AcmeOrderRetryState, RouteCertificate, RouteHost } from '../model/route.ts';
 import type { CertificateCredential } from '../routes/proxy-credentials.ts';
@@ -68,12 +69,10 @@ export function certificateStatus(
   return { state, ...facts, summary, note: `The certificate of ${host} ${end}. ${renewal}` };
 }
 
-function stateOf(
-  { notBefore, notAfter }: RouteCertificate,
-  now: number,
-): CertificateStatus['state'] {
-  if (notAfter <= now) return 'expired';
-  return notAfter - now < (notAfter - notBefore) / 6 ? 'expiring' : 'valid';
+function stateOf(certificate: RouteCertificate, now: number): CertificateStatus['state'] {
+  const leftMs = certificate.notAfter - now;
+  if (leftMs <= 0) return 'expired';
+  return leftMs < certificateLifetimeMs(certificate) / 6 ? 'expiring' : 'valid';
 }
 
 function orderNote({ problem, nextAt }: AcmeOrderRetryState, now: number): string {

@@ -20,6 +20,8 @@ export interface VirtualClockOptions {
 
 /** A clock that moves only when a test calls `advance` or `jump`, so that hours pass in no time. */
 export class VirtualClock implements Clock {
+  /** Tests skip time with `setWallClock`, so the clock is trusted until they replace this. */
+  isTrusted = (): boolean => true;
   #now = 0;
   #order = 0;
   #epoch: number;

@@ -2,6 +2,7 @@ import type { Leader } from '@muster/core/model/cluster';
 import type { ClockSkew } from '@muster/core/model/machine';
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import { runPeriodically } from '@muster/core/runtime/periodic';
+import { toleranceMs } from './clock-trust.ts';
 
 interface ClockWatchOptions extends ClockAndLog {
   /** The id of this machine. */
@@ -14,13 +15,13 @@ interface ClockWatchOptions extends ClockAndLog {
   readonly onStep: () => void;
   /** Called when `Machine.clockSkew` changes. */
   readonly onSkew: (skew: ClockSkew | undefined) => void;
+  /** Called after each look at the clock. It must not reject. */
+  readonly onChecked?: () => Promise<void>;
 }
 
 const stepsEveryMs = 10_000;
 /** The leader's clock is polled, because this machine is not told when that clock is set. */
 const compareEveryMs = 60_000;
-/** A skew is reported above twice this value, and cleared below it. The gap prevents flapping. */
-const toleranceMs = 30_000;
 
 /**
  * Compares the wall clock with the leader's, and notices when it is set. It asks the leader's API,
@@ -58,6 +59,7 @@ export async function watchClockSkew(
         reported = skew;
       }
     }
+    await options.onChecked?.();
   });
 }
 
@@ -79,7 +81,10 @@ async function measure(options: ClockWatchOptions): Promise<Measured | null> {
   return { leader: leader.machine, aheadMs: clock.now() - time };
 }
 
-/** Returns `reported` itself while it is within the tolerance, which avoids a write to etcd. */
+/**
+ * Returns `reported` itself while it is within the tolerance, which avoids a write to etcd. A skew is
+ * reported above twice the tolerance, and cleared below it. The gap prevents flapping.
+ */
 function skewToReport(
   { leader, aheadMs }: Measured,
   reported: ClockSkew | undefined,

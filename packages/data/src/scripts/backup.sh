@@ -52,6 +52,15 @@ machine_variable() {
   sed -n "s/^$1=\"\(.*\)\"$/\1/p" /run/muster/machine.env 2>/dev/null || true
 }
 
+# Succeeds unless musterd distrusts the wall clock, or that was set since musterd has looked at it.
+is_clock_trusted() {
+  local trusted uptime difference
+  read -r trusted 2>/dev/null </run/muster/trusted-boot-time || return 0
+  read -r uptime _ </proc/uptime || return 0
+  difference=$((EPOCHSECONDS - ${uptime%.*} - trusted))
+  ((${difference#-} <= 60))
+}
+
 begin() {
   [[ -z $(machine_variable MUSTER_TRIAL) ]] || fail 'this cluster is a test restore, which writes no backups'
   open_record "$UNIT"
@@ -370,7 +379,7 @@ finish_backup() {
   fi
 
   # A prune that cannot delete would upload the repacked data again after each backup.
-  if [[ $can_forget == true ]]; then
+  if [[ $can_forget == true ]] && is_clock_trusted; then
     forget_or_warn --host "$CLUSTER" --tag "series=$series" \
       --keep-within 2d --keep-daily 14 --keep-monthly 12 --prune || true
   fi

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
-import { tmpdir } from 'node:os';
+import { tmpdir, uptime } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { removeProjectScript } from '../machine/remove-project-data.ts';
 import { parseSnapshots } from '../operations/snapshots.ts';
@@ -427,6 +427,17 @@ describe('backup', () => {
     fs.rmSync(join(root, record, 'damaged'));
     expect(backUpWith(`[[ $* != 'snapshots --json --no-lock' ]] || exit 1`)).toContain('backed up');
     expect(list(record)).not.toContain('snapshots');
+  });
+
+  test('snapshots expire only with the clock that musterd trusts', () => {
+    const bootTime = Math.round(Date.now() / 1000 - uptime());
+    const expires = (trusted: number): boolean => {
+      write('/run/muster/trusted-boot-time', `${trusted}\n`);
+      backUpWith('');
+      return read('/run/calls').includes('--keep-within');
+    };
+    const trusted = [bootTime, 0, bootTime - 7200, bootTime + 7200];
+    expect(trusted.map(expires)).toEqual([true, false, false, false]);
   });
 
   test('any other failure to expire snapshots fails the job', () => {

@@ -192,6 +192,23 @@ test('the soak waits for a cordoned canary, and begins again if it loses its ser
   expect([cluster.installers, (await cluster.machine(1).up()).length]).toEqual([['m1'], 1]);
 });
 
+test('a soak lasts its time through steps of the clock and changes of leader', async () => {
+  await begin('2');
+  await turnOn({ soakMs: 8 * minuteMs });
+  await untilSoaking();
+  const beganAt = cluster.clock.monotonic();
+  for (const [i, hours] of [2, -5, 24, -24].entries()) {
+    await cluster.run(1.6 * minuteMs);
+    cluster.clock.setWallClock(hours * 60 * minuteMs);
+    if (i >= 2) await cluster.changeLeader();
+  }
+  await cluster.until(async () => (await cluster.rollout())?.stage !== 'soaking');
+  const minutes = (cluster.clock.monotonic() - beganAt) / minuteMs;
+  expect(minutes).toBeGreaterThanOrEqual(8);
+  expect(minutes).toBeLessThan(12);
+  expect((await cluster.rollout())?.canary?.failure ?? null).toBeNull();
+});
+
 test('accept lets the others follow, and gives the canary its units again', async () => {
   await begin('2');
   await turnOn();

@@ -73,6 +73,20 @@ test('a temporary certificate is replaced if the internal CA becomes the wanted 
   expect(cluster.stored(host)).not.toHaveProperty('isTemporary');
 });
 
+test.each(['a.test', host])(
+  'a clock that is not trusted replaces the certificate of %s only at its end',
+  async (name) => {
+    cluster.setRoute(name);
+    await cluster.later();
+    const first = cluster.stored(name);
+    cluster.clock.isTrusted = () => false;
+    await cluster.later(70 * dayMs);
+    expect(cluster.stored(name)).toEqual(first);
+    await cluster.later(12 * dayMs);
+    expect(cluster.stored(name)?.notAfter).toBeGreaterThan(cluster.clock.now() + 89 * dayMs);
+  },
+);
+
 test('all leaders use one internal CA', async () => {
   cluster.setRoute('a.test');
   await cluster.later();

@@ -2,10 +2,12 @@ import { untilSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/cluster-view';
 import type { Leadership } from '@muster/core/interfaces/leadership';
 import { acmeAccountCredential, acmeRootCredential } from '@muster/core/model/credential';
+import { isUpgraded } from '@muster/core/model/releases';
 import type { RouteCertificate, RouteHost } from '@muster/core/model/route';
 import { isRestorePending } from '@muster/core/recovery/restore';
 import { hostCredentialName } from '@muster/core/routes/proxy-credentials';
 import { findProxyUnit } from '@muster/core/routes/proxy-unit';
+import { isClockTrusted } from '@muster/core/runtime/clock';
 import { messageOf, StoreUnavailableError } from '@muster/core/runtime/errors';
 import { warnOnce } from '@muster/core/runtime/log';
 import type { ClockAndLog } from '@muster/core/runtime/log';
@@ -108,7 +110,7 @@ export class CertificateController {
         this.#outcomes.delete(outcome);
       if (route !== null) return true;
     }
-    const plan = planCertificates(snapshot, proxy, clock.now());
+    const plan = planCertificates(snapshot, proxy, clock.now(), isClockTrusted(clock));
     const [[correction], [internal]] = [plan.corrections, plan.internal];
     const next = this.#nextOrder(plan.orders, proxy.certificates);
     const [temporary] = clock.monotonic() >= this.#temporaryFrom ? plan.temporary : [];
@@ -176,10 +178,11 @@ export class CertificateController {
     }
   }
 
-  async #signInternally({ leadership }: Access, host: string): Promise<IssuedCertificate> {
+  async #signInternally({ view, leadership }: Access, host: string): Promise<IssuedCertificate> {
     const { issuers } = this.#options;
     const authority = await leadership.certificates.authority(() => issuers.createAuthority());
-    return issuers.issueInternal(authority, host);
+    // The previous release would take the backdating for lifetime, and renew too late.
+    return issuers.issueInternal(authority, host, { isLongBackdated: isUpgraded(view.snapshot()) });
   }
 
   /** Returns the ACME account key, or null if the account first had to be published to proxies. */

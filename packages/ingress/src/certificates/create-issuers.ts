@@ -11,10 +11,10 @@ import type { CertificateIssuers } from './issuers.ts';
 export function createCertificateIssuers(clock: Clock): CertificateIssuers {
   return {
     createAuthority: () => createRouteCa(clock.now()),
-    issueInternal: async (authority, host) => {
+    issueInternal: async (authority, host, options) => {
       const key = createKey();
       const subject = { publicKey: publicKeyOf(key), host };
-      const chain = await issueDomainCertificate(authority, subject, clock.now());
+      const chain = await issueDomainCertificate(authority, subject, clock.now(), options);
       return checkCertificateChain(chain, { key, host });
     },
     createAccountKey: createKey,

@@ -10,7 +10,11 @@ import { promisify } from 'node:util';
 import { createClock } from '../../../host/src/runtime/clock.ts';
 import { createCertificateIssuers } from './create-issuers.ts';
 
-const issuers = createCertificateIssuers(createClock());
+/** The issuer's clock is 200 days ahead of that of the clients. */
+const issuers = createCertificateIssuers({
+  ...createClock(),
+  now: () => Date.now() + 200 * 86_400_000,
+});
 const cwd = mkdtempSync(join(tmpdir(), 'muster-route-ca-'));
 afterAll(() => rmSync(cwd, { recursive: true }));
 
@@ -22,7 +26,7 @@ test.each(['shop.test', `${'a'.repeat(60)}.shop.test`])(
   'strict clients accept the certificate of %s',
   async (host) => {
     const authority = await issuers.createAuthority();
-    const { pem } = await issuers.issueInternal(authority, host);
+    const { pem } = await issuers.issueInternal(authority, host, { isLongBackdated: true });
     writeFileSync(join(cwd, 'ca.pem'), authority.cert);
     writeFileSync(join(cwd, 'host.pem'), pem);
     // Python makes these checks since 3.13.

@@ -21,7 +21,11 @@ export interface AcmeOrderRequest {
 /** The cryptography and network calls that obtain certificates. The simulation replaces them. */
 export interface CertificateIssuers {
   createAuthority(): Promise<CaKeyPair>;
-  issueInternal(authority: CaKeyPair, host: string): Promise<IssuedCertificate>;
+  issueInternal(
+    authority: CaKeyPair,
+    host: string,
+    options: { readonly isLongBackdated: boolean },
+  ): Promise<IssuedCertificate>;
   createAccountKey(): string;
   accountThumbprint(accountKey: string): string;
   /** Orders from an ACME CA, which can take minutes. Its errors are shown to users. */

@@ -149,3 +149,11 @@ describe('a temporary certificate', () => {
     expect(plan([route(a)], [], undefined, { corrupt }).temporary).toEqual([]);
   });
 });
+
+test('the backdating of the internal CA does not count as lifetime', () => {
+  const due = (daysLeft: number): number => {
+    const issued = certificate('a.test', daysLeft, { days: 390, source: 'internal' });
+    return plan([route('a.test')], [issued]).internal.length;
+  };
+  expect([due(60), due(29)]).toEqual([0, 1]);
+});

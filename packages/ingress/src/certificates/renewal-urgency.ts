@@ -1,5 +1,5 @@
 import type { Credential } from '@muster/core/model/credential';
-import { isWildcardHost } from '@muster/core/model/route';
+import { certificateLifetimeMs, isWildcardHost } from '@muster/core/model/route';
 import type { RouteCertificate, RouteHost } from '@muster/core/model/route';
 
 /**
@@ -32,7 +32,7 @@ export function renewalUrgencyOf(
   const { notBefore, notAfter } = issued.certificate;
   // A certificate of the internal CA that is not valid yet was signed with a clock that was ahead.
   if (source === 'internal' && now < notBefore) return 'missing';
-  const lifeMs = notAfter - notBefore;
+  const lifeMs = certificateLifetimeMs(issued.certificate);
   if (isRecent(issued.origin.at, lifeMs, now)) return null;
   const leftMs = notAfter - now;
   if (leftMs <= lifeMs / 4) return 'urgent';
@@ -48,8 +48,25 @@ export function needsTemporaryCertificate(
   if (served === undefined) return issued === undefined;
   if (served.isTemporary !== true) return false;
   const { notBefore, notAfter } = served;
-  if (isRecent(issued?.origin.at, notAfter - notBefore, now)) return false;
-  return now < notBefore || notAfter - now <= (notAfter - notBefore) / 3;
+  const lifeMs = certificateLifetimeMs(served);
+  if (isRecent(issued?.origin.at, lifeMs, now)) return false;
+  return now < notBefore || notAfter - now <= lifeMs / 3;
+}
+
+/**
+ * Whether the served certificate stays while the clock is not trusted. The clock may be right all the
+ * same, so one that is invalid or nearly so does not wait, and neither does a change of its source.
+ */
+export function awaitsTrustedClock(
+  served: RouteCertificate | undefined,
+  source: string | null,
+  now: number,
+): boolean {
+  if (served === undefined) return false;
+  // A proxy with the same wrong clock would serve the replacement at once, which few visitors trust.
+  if (served.source === 'own') return source === 'internal' && served.notAfter <= now;
+  if (served.source !== source || served.isTemporary === true) return false;
+  return now >= served.notBefore && served.notAfter - now > certificateLifetimeMs(served) / 10;
 }
 
 /** Whether an operator's certificate is so close to expiry that muster prepares a replacement. */

@@ -1,3 +1,4 @@
+import { nowForExpiry } from '@muster/core/runtime/clock';
 import { Mutex } from '@muster/core/runtime/concurrency';
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import { runPeriodically } from '@muster/core/runtime/periodic';
@@ -127,7 +128,7 @@ export class MachineCaches {
     for (const folder of await findCacheFolders(roots)) {
       const { project, usedAt } = folder;
       if (project === null) continue;
-      const isDue = this.#existing.has(project) || clock.now() - usedAt >= firstBuildMs;
+      const isDue = this.#existing.has(project) || nowForExpiry(clock) - usedAt >= firstBuildMs;
       if (await projectExists(project)) existing.add(project);
       else if (isDue || (await isEmptyFolder(folder)))
         await this.#turns.run(() => this.#drop('remove', folder, 'its project does not exist'));
@@ -140,7 +141,8 @@ export class MachineCaches {
     const folders = await findCacheFolders(roots);
     for (const path of this.#sizes.keys())
       if (!folders.some((folder) => folder.path === path)) this.#sizes.delete(path);
-    const isOld = ({ usedAt }: CacheFolder): boolean => clock.now() - usedAt >= maxUnusedMs;
+    const now = nowForExpiry(clock);
+    const isOld = ({ usedAt }: CacheFolder): boolean => now - usedAt >= maxUnusedMs;
     const recent = folders.filter((folder) => !isOld(folder));
     await this.#turns.run(async () => {
       for (const folder of folders.filter(isOld)) await this.#drop('remove', folder, 'it is old');

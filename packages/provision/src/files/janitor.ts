@@ -1,5 +1,6 @@
 import { isSpareBundleCopy } from '@muster/core/model/bundle';
 import type { Digest } from '@muster/core/model/bundle';
+import { isClockTrusted } from '@muster/core/runtime/clock';
 import { Mutex } from '@muster/core/runtime/concurrency';
 import { tryOrNull } from '@muster/core/runtime/errors';
 import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
@@ -104,12 +105,12 @@ export class BundleJanitor {
     const isShort = (await roomBytes()) < 0;
     if (isShort && !hasTrees) await freeCaches?.(async () => (await roomBytes()) >= 0);
     if (isShort && hasTrees) await this.makeRoom();
-    else if (now - this.#surveyedAt >= hourMs) {
+    else if (now - this.#surveyedAt >= hourMs && isClockTrusted(clock)) {
       await this.#survey(dayMs).catch((err: unknown) => {
         log.warn({ err }, 'no upload is removed, because it is not known which ones are needed');
       });
     }
-    if (now - this.#prunedAt >= 6 * hourMs) {
+    if (now - this.#prunedAt >= 6 * hourMs && isClockTrusted(clock)) {
       this.#prunedAt = now;
       await store.prune(dayMs);
     }

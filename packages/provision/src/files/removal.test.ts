@@ -44,6 +44,15 @@ test('a spare copy goes after a day, withdrawn first, and its files a day later'
   expect(w.store.roomBytes()).toBe(1000);
 });
 
+test('a spare copy stays while the clock is not trusted', async () => {
+  cluster.clock.isTrusted = () => false;
+  await cluster.survey(70 * day);
+  expect(w.store.has(shop.digest)).toBe(true);
+  cluster.clock.isTrusted = () => true;
+  await cluster.survey();
+  expect(w.store.has(shop.digest)).toBe(false);
+});
+
 test('a replica removes only a bundle without a record', async () => {
   k.store.put(next);
   await cluster.survey();

@@ -78,6 +78,7 @@ const readCanary = field.object<Canary>({
       bootId: field.text,
       forgiven: field.texts,
       since: field.count,
+      elapsedMs: field.optional(field.count),
       unexercised: field.optional(field.texts),
       repeatedFor: field.optional(field.texts),
       faults: field.optional(

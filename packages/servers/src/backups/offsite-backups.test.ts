@@ -112,6 +112,11 @@ test('all parts of the data are read within a month', async () => {
   expect(new Set(commands.match(/subset=\d+\/28/g)).size).toBe(28);
 });
 
+test('with a clock that is not trusted, backups go on and none expires', async () => {
+  clock.isTrusted = () => false;
+  expect(await pass(24)).toMatch(/^unlock\nbackup .*\ncheck .*$/);
+});
+
 test('after a failed check nothing expires, and only reading all data ends the problem', async () => {
   failingCommand = 'check';
   expect(await pass(24)).not.toContain('forget');

@@ -5,6 +5,7 @@ import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
 import type { UnitRegistry } from '@muster/core/interfaces/unit-registry';
 import { clusterBackupIntervalMs } from '@muster/core/model/backup-storage';
 import type { BackupStorage } from '@muster/core/model/backup-storage';
+import { isClockTrusted } from '@muster/core/runtime/clock';
 import { messageOf } from '@muster/core/runtime/errors';
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import type { EtcdAdmin } from '@muster/registry/members/etcd-admin';
@@ -123,7 +124,7 @@ export class OffsiteBackups {
       isUnverified = true;
       await restic(check, slow);
       log.info({ location: storage.location }, 'saved a backup in the backup storage');
-      if (isDaily) {
+      if (isDaily && isClockTrusted(clock)) {
         // An append-only storage refuses this, which makes no backup worse.
         await restic(
           ['forget', ...host, '--path', clusterBackupFile, ...retention, '--prune'],

@@ -51,7 +51,11 @@ async function enrol(as: MachineRole, aheadMs: number, { isForeign = false } = {
   await saveCertificates(state, { ...issued, ca });
 }
 
-function renew(aheadMs = 0, etcd: EtcdConnectionConfig | null = null): Promise<boolean> {
+function renew(
+  aheadMs = 0,
+  etcd: EtcdConnectionConfig | null = null,
+  isClockTrusted = true,
+): Promise<boolean> {
   const servers = etcd === null ? ['https://127.0.0.1:1', cluster.first.url] : [];
   const { access } = cluster.registry;
   return renewCertificatesIfDue({
@@ -60,6 +64,7 @@ function renew(aheadMs = 0, etcd: EtcdConnectionConfig | null = null): Promise<b
     servers,
     access,
     now: Date.now() + aheadMs,
+    isClockTrusted,
   });
 }
 
@@ -83,6 +88,15 @@ test('a machine whose own clock is wrong keeps its certificates', async () => {
   await expect(renew(200 * dayMs)).rejects.toThrow('set the clocks right');
   await expect(renew(-200 * dayMs)).rejects.toThrow('set the clocks right');
   expect(certificates()).toEqual(before);
+});
+
+test.each([
+  [-190, false],
+  [-340, true],
+  [200, true],
+])('with a clock that is not trusted, a certificate of day %i is renewed: %s', async (day, is) => {
+  await enrol('worker', day * dayMs);
+  expect(await renew(0, null, false)).toBe(is);
 });
 
 test.each(['worker', 'server'] as const)(

@@ -10,7 +10,12 @@ import { readApiTls } from '@muster/host/config/tls-files';
 import { writeFileAtomically } from '@muster/host/state-files/atomic-file';
 import { backdateCertificate } from '@muster/trust/certificates';
 import { caFingerprintOf } from '@muster/trust/keys';
-import { certificateStartOf, isBetterCertificate, isRenewalDue } from '@muster/trust/validity';
+import {
+  certificateExpiryOf,
+  certificateStartOf,
+  isBetterCertificate,
+  isRenewalDue,
+} from '@muster/trust/validity';
 import { LocalEtcd } from './local-etcd.ts';
 import { saveCertificates } from './own-certificates.ts';
 
@@ -22,7 +27,11 @@ interface Renewal {
   readonly access: Pick<AccessRegistry, 'authorities'>;
   /** In ms since the epoch. */
   readonly now: number;
+  readonly isClockTrusted: boolean;
 }
+
+/** A certificate with less time left is renewed even if the clock is not trusted. */
+const urgentMs = 30 * 24 * 3600_000;
 
 type Use = 'etcd' | 'api';
 
@@ -36,7 +45,8 @@ export async function renewCertificatesIfDue(renewal: Renewal): Promise<boolean>
   let isEarly = false;
   for (const use of ['etcd', 'api'] as const) {
     const cert = await readFile(tlsPaths(state, use).cert, 'utf8');
-    if (isRenewalDue(cert, now)) due.push(use);
+    const mayWait = now >= certificateStartOf(cert) && certificateExpiryOf(cert) - now > urgentMs;
+    if (isRenewalDue(cert, now) && (renewal.isClockTrusted || !mayWait)) due.push(use);
     isEarly ||= now < certificateStartOf(cert);
   }
   if (due.length === 0) return false;

@@ -75,6 +75,15 @@ test('a pulled image goes a day after its last mention, once no container uses i
   expect(await leftAfter(dayMs)).toEqual([]);
 });
 
+test('with a clock that is not trusted, an image goes only for its room', async () => {
+  await pull('r.test/web:1', 'id-a');
+  await leftAfter(dayMs / 2);
+  clock.isTrusted = () => false;
+  expect(await leftAfter(2 * dayMs)).toEqual(['id-a']);
+  await pulled.removeUnusedNow();
+  expect([...images.keys()]).toEqual([]);
+});
+
 test('an unused image gives way at once, but not while etcd is silent', async () => {
   await pull('r.test/web:1', 'id-a');
   await pull('r.test/web:2', 'id-b');

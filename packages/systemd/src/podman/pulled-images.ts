@@ -2,6 +2,7 @@ import type { ClusterSnapshot, ClusterView } from '@muster/core/interfaces/clust
 import type { NumberMapStore } from '@muster/core/interfaces/unit-ports';
 import { neededImages } from '@muster/core/quadlet/images';
 import { isRestorePending } from '@muster/core/recovery/restore';
+import { isClockTrusted } from '@muster/core/runtime/clock';
 import { Mutex } from '@muster/core/runtime/concurrency';
 import type { ClockAndLog } from '@muster/core/runtime/log';
 import { runPeriodically } from '@muster/core/runtime/periodic';
@@ -75,6 +76,7 @@ export class PulledImages {
     if (isNamed === null) return;
     const present = await this.#ids();
     const [kept, now] = [new Map<string, number>(), Math.round(clock.now())];
+    if (unusedMs > 0 && !isClockTrusted(clock)) return;
     for (const [key, since] of images) {
       const [id = '', name = ''] = key.split(' ');
       if (!present.includes(id)) continue;
