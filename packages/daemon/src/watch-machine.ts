@@ -38,8 +38,8 @@ export async function watchMachineProblems(
   options: WatchOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  const { running, registry, knownStore, leaseStore, status, clock, log } = context;
-  const { api, agent, member, health, updateMachine } = options;
+  const { running, knownStore, leaseStore, status, clock, log } = context;
+  const { api, agent, health, updateMachine } = options;
   const disks = {
     directories: [running.config.state, running.config.runtime],
     onProblem: (diskProblem: string | undefined) => updateMachine({ diskProblem }),
@@ -52,20 +52,6 @@ export async function watchMachineProblems(
       ]);
     },
   };
-  const time = {
-    machine: running.machine.id,
-    leader: () => registry.leader(),
-    fetchServerTime: async (url: string) => {
-      const { tls } = running.config.api;
-      return fetchServerTime(url, { signal, ...(tls !== null && { tls: await readApiTls(tls) }) });
-    },
-    onStep: () => member?.checkCertificates(),
-    onSkew: (clockSkew: MachineSelfReport['clockSkew']) => {
-      clock.differsFromLeader = clockSkew !== undefined;
-      updateMachine({ clockSkew });
-    },
-    onChecked: bootTimeWriter(running.config.runtime, context),
-  };
   const data = {
     unitData: () => agent?.unitData() ?? new Map(),
     onChange: (lowDataDisks: MachineSelfReport['lowDataDisks']) => updateMachine({ lowDataDisks }),
@@ -73,7 +59,7 @@ export async function watchMachineProblems(
   const watches = [
     watchDataDisks({ ...data, clock, log }, signal),
     watchDiskWritable({ ...disks, clock, log }, signal),
-    watchClockSkew({ ...time, clock, log }, signal),
+    watchClock(context, options, signal),
   ];
   if (running.config.agent.manager === 'system') {
     watches.push(watchUfw({ clock, log, onChange: updateMachine }, signal));
@@ -97,6 +83,28 @@ export async function watchMachineProblems(
   }
   // A hanging disk or etcd must not delay musterd's stop.
   await Promise.race([...watches, untilAborted(signal)]);
+}
+
+function watchClock(
+  { running, registry, clock, log }: DaemonContext,
+  { member, updateMachine }: WatchOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const time = {
+    machine: running.machine.id,
+    leader: () => registry.leader(),
+    fetchServerTime: async (url: string) => {
+      const { tls } = running.config.api;
+      return fetchServerTime(url, { signal, ...(tls !== null && { tls: await readApiTls(tls) }) });
+    },
+    onStep: () => member?.checkCertificates(),
+    onSkew: (clockSkew: MachineSelfReport['clockSkew']) => {
+      clock.differsFromLeader = clockSkew !== undefined;
+      updateMachine({ clockSkew });
+    },
+    onChecked: bootTimeWriter(running.config.runtime, { clock, log }),
+  };
+  return watchClockSkew({ ...time, clock, log }, signal);
 }
 
 /** Supervises the backups of this machine's units, and reports their data copies and drop-ins. */
