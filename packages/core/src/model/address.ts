@@ -30,5 +30,10 @@ export interface Address {
    * a route only if no other copy is up. Names ignore this field.
    */
   readonly isStandby?: true | undefined;
+  /**
+   * The machines whose proxies reached the copy that this one replaces, or its own last run. It
+   * replaces that copy only when they reach it too. Absent if there are none.
+   */
+  readonly expectedProxies?: readonly string[] | undefined;
   readonly modRevision: Revision;
 }

@@ -71,7 +71,7 @@ export function fallbackBackend(copies: readonly RouteBackend[]): RouteBackend |
 }
 
 /** Machines report these values themselves, and they go into HAProxy's configuration file. */
-function hasValidAddress({ ip, port }: RouteBackend): boolean {
+export function hasValidAddress({ ip, port }: RouteBackend): boolean {
   return isIpAddress(ip) && port !== autoPort && port <= 65_535;
 }
 

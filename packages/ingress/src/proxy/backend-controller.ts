@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Address } from '@muster/core/model/address';
+import { backendsByRoute, hasValidAddress } from '@muster/core/routes/backends';
 import { messageOf } from '@muster/core/runtime/errors';
 import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
 import {
@@ -119,15 +120,19 @@ export class BackendController {
     await this.#command().catch(note);
     await this.#release(used, wasReloading).then(save).catch(note);
     this.#state.setProblem('tables', problems[0] ?? null);
-    this.#probe([...used.values()], typeof records === 'string' ? null : records.addresses.records);
+    this.#probe(used, typeof records === 'string' ? null : records.addresses.records);
     this.#reporter.publish([...this.#listed.values()]);
     this.loop.setResync(problems.length > 0 ? troubleMs : this.#pauseMs(used.size));
   }
 
   /** @param addresses - the records from which the servers were planned */
-  #probe(servers: readonly BackendServer[], addresses: ReadonlyMap<string, Address> | null): void {
+  #probe(
+    used: ReadonlyMap<string, BackendServer>,
+    addresses: ReadonlyMap<string, Address> | null,
+  ): void {
     const prober = this.#reachability;
     if (prober === undefined) return;
+    const servers = withWaitingServers(used, addresses?.values() ?? []);
     this.#state.unreachable = prober.look(servers);
     if (addresses === null) return void (this.#state.probedRevision = undefined);
     const pending = new Set(servers.filter((each) => !prober.hasProbed(each)).map(addressKey));
@@ -244,6 +249,17 @@ export class BackendController {
 
 function keyOf({ machine, ip, port }: BackendServer): string {
   return `${machine} ${ip} ${port}`;
+}
+
+/** Adds the copies that are up but in no table yet. The leader switches only to reachable ones. */
+function withWaitingServers(
+  used: ReadonlyMap<string, BackendServer>,
+  addresses: Iterable<Address>,
+): BackendServer[] {
+  const servers = new Map(used);
+  for (const copy of [...backendsByRoute(addresses).values()].flat())
+    if (copy.isUp && hasValidAddress(copy)) servers.getOrInsert(keyOf(copy), copy);
+  return [...servers.values()];
 }
 
 function serversIn(tables: BackendTables): Map<string, BackendServer> {

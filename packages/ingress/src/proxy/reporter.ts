@@ -6,7 +6,8 @@ import type { ProxyDependencies, SharedProxyState } from './proxy-state.ts';
 
 /** How long a new backend server is delayed at most while its port is recorded in etcd. */
 const flushTimeoutMs = 1_000;
-const maxUnreachable = 100;
+/** The leader takes an unlisted copy as reached, so this exceeds the number that move at once. */
+const maxUnreachable = 1000;
 const maxFailingRoutes = 1000;
 
 /**

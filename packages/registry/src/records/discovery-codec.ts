@@ -27,6 +27,7 @@ export const { encodeWithoutNonce: encodeAddress, parse: parseAddress } =
     ),
     isFailing: field.trueOrAbsent,
     isStandby: field.trueOrAbsent,
+    expectedProxies: field.optional(field.texts),
   });
 
 const pinCodec = namedCodec<StickyPin, 'unit'>('unit', {

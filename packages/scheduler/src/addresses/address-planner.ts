@@ -68,7 +68,9 @@ export class AddressPlanner {
       const isBetween = snapshot.addresses.has(name) && !snapshot.assignments.has(name);
       const isOpen =
         this.#routed.has(name) &&
-        (mayRoutesChange(snapshot, name) || isInBlueGreenUpdate(snapshot, name));
+        (mayRoutesChange(snapshot, name) ||
+          isInBlueGreenUpdate(snapshot, name) ||
+          hasOldCopy(model, name));
       if (change !== null || isUnreadable || isBetween || isOpen) this.#units.add(name);
       return change ?? [];
     });
@@ -94,4 +96,10 @@ export class AddressPlanner {
     this.#units = new Set();
     return names;
   }
+}
+
+/** The address of a released copy depends on the proxies' reports, which queue no unit. */
+function hasOldCopy({ snapshot }: Model, name: string): boolean {
+  const copies = [...(snapshot.assignments.get(name)?.values() ?? [])];
+  return copies.some(({ role }) => role === 'released');
 }

@@ -10,6 +10,7 @@ import { isRestorePending } from '@muster/core/recovery/restore';
 import { routeKey } from '@muster/core/routes/backends';
 import { keptCopiesOf } from '@muster/core/status/kept-copies';
 import { unitFactsOf, unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { missingReachOf, withExpectedProxies } from '@muster/core/status/proxy-reach';
 import { isWanted } from '../hosts/unit-status.ts';
 import { addressOf, reachabilityOf } from '../model/copy-address.ts';
 import type { CopyAddressFields } from '../model/copy-address.ts';
@@ -45,14 +46,17 @@ export function planAddressChange(
         circumstances.standby.mark(address),
       );
   const machines = new Set(listed.map(({ machine }) => machine));
-  const put = listed.filter((address) => !isSame(stored?.get(address.machine), address));
+  const put = listed
+    .filter((address) => !isSame(stored?.get(address.machine), address))
+    .map((address) => withExpectedProxies(model.snapshot, address));
   const remove = [...(stored?.keys() ?? [])].filter((machine) => !machines.has(machine));
   return put.length + remove.length === 0 ? null : { unit, put, remove };
 }
 
 /**
- * Chooses the copies to publish: the holders, or an old copy while no holder is up. A unit between
- * two machines keeps its last address, marked as down, so that its name stays known.
+ * Chooses the copies to publish: the holders, and an old copy until a holder is up and the proxies
+ * reach it. A unit between two machines keeps its last address, marked as down, so that its name
+ * stays known.
  */
 function listedCopies(
   model: Model,
@@ -72,8 +76,12 @@ function listedCopies(
     });
   const copies = [...(assignments.get(name)?.values() ?? [])];
   const holders = addressesOf(copies.filter(isHolder));
-  if (holders.some(({ isUp }) => isUp)) return holders;
   const old = addressesOf(copies.filter(({ role }) => role === 'released'));
+  if (holders.some(({ isUp }) => isUp)) {
+    const serving = old.filter(({ isUp, machine }) => isUp && stored?.has(machine));
+    const isAwaited = serving.length > 0 && holders.some((each) => awaitsProxies(model, each));
+    return isAwaited ? [...holders, ...serving] : holders;
+  }
   if (old.some(({ isUp }) => isUp)) return old.filter(({ isUp }) => isUp);
   const failing = old.filter(({ isFailing }) => isFailing);
   if (failing.length > 0) return [...holders, ...failing];
@@ -81,6 +89,13 @@ function listedCopies(
   const isHolderPresent = copies.some((copy) => isHolder(copy) && machines.has(copy.machine));
   if (holders.length > 0 || isHolderPresent) return holders;
   return copies.length > 0 || isOnItsWay(name) ? [...(stored?.values() ?? [])].map(asDown) : [];
+}
+
+/** Whether a proxy has yet to reach the copy, whose address may be about to be written. */
+function awaitsProxies(model: Model, address: CopyAddressFields): boolean {
+  return model.snapshot.addresses.get(address.unit)?.get(address.machine)?.isUp === true
+    ? missingReachOf(model.snapshot, address) !== null
+    : withExpectedProxies(model.snapshot, address).expectedProxies !== undefined;
 }
 
 /** Publishes kept copies instead, unless the unit is not global and is up on another machine. */

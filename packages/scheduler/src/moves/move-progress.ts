@@ -10,8 +10,9 @@
  * two orders:
  *
  * - `successor-first`: the new machine becomes the holder at once, so `leaves` is skipped. The old
- *   copy runs on as `released` until the new ones have been up for `MinReadySec=`. This is only for
- *   services that may run twice, which excludes `OnPartition=stop` and a pin.
+ *   copy runs on as `released` until the new ones have been up for `MinReadySec=`, and the proxies
+ *   reach them (`proxy-reach.ts` in core). This is only for services that may run twice, which
+ *   excludes `OnPartition=stop` and a pin.
  * - `stop-first`: the new machine fetches images and files while the old copy still runs
  *   (`successors.ts`). The old copy is then stopped, and the unit is assigned to the new machine
  *   once it has ended. Its room there is reserved meanwhile.
@@ -48,7 +49,7 @@ import { rollingUpdateOf } from '@muster/core/status/failed-change';
 import { describeFailedOutcome } from '@muster/core/status/failure-phrases';
 import { DisruptionBudget } from './disruption-budget.ts';
 import type { BudgetRefusal } from './disruption-budget.ts';
-import { isUpForMinReady } from '../placement/availability.ts';
+import { judgeReach, mayReplaceOldCopy } from '../placement/availability.ts';
 import { evict } from '../placement/plan-state.ts';
 import type { DesiredPlacements, PlanState } from '../placement/plan-state.ts';
 import { addUnit, isSchedulable, removeUnit, startTermination } from '../hosts/host.ts';
@@ -114,8 +115,7 @@ type Step = 'waits' | 'leaves' | 'arrives' | 'failed' | 'there' | 'gone';
 function continueMove(plan: PlanState, move: StartedMove, budget: DisruptionBudget): MoveProgress {
   const { model } = plan;
   const steps = new Map(move.units.map((unit, i) => [unit, stepOf(model, move, unit, i)]));
-  for (const [unit, step] of steps)
-    if (step === 'failed' && mayBecomeHealthySoon(plan, unit, move)) steps.set(unit, 'arrives');
+  for (const [unit, step] of steps) steps.set(unit, afterWaiting(plan, move, unit, step));
   const at = (...wanted: readonly Step[]): string[] =>
     move.units.filter((unit) => wanted.some((step) => steps.get(unit) === step));
   for (const unit of at('leaves', 'arrives')) plan.activeMoves.set(unit, move);
@@ -133,7 +133,7 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DisruptionBudg
   }
   const [failed] = at('failed');
   if (failed !== undefined) {
-    const reason = failurePhrase(model, failed, move.to);
+    const reason = failurePhrase(plan, failed, move.to);
     const isReverted = revertMove(plan, move, { reason, except: at('gone') });
     // A shutdown of the new machine is not the change's fault, so the unit gets another turn.
     const isShutDown = model.snapshot.machines.get(move.to)?.isShuttingDown === true;
@@ -152,16 +152,26 @@ function continueMove(plan: PlanState, move: StartedMove, budget: DisruptionBudg
   const active = at('leaves', 'arrives', 'there');
   if (active.length === 0) return { type: 'void' };
   if (isWithData(move) && at('leaves', 'arrives').length === 0) return { type: 'done' };
-  // Use `filter`, not `some`: the first call of `isUpForMinReady` for each unit starts its timer.
-  if (active.filter((unit) => !isUpForMinReady(plan, unit, move.to)).length === 0) {
+  // Use `filter`, not `some`: the first call of `mayReplaceOldCopy` for a unit starts its timers.
+  if (active.filter((unit) => !mayReplaceOldCopy(plan, unit, move.to)).length === 0) {
     return { type: at('arrives').length === 0 ? 'done' : 'moves' };
   }
   for (const unit of active) plan.retainedCopies.add(unit);
   return { type: 'moves' };
 }
 
+/** Corrects a step by what depends on time: a check may still pass, or the proxies' time is over. */
+function afterWaiting(plan: PlanState, move: StartedMove, unit: string, step: Step): Step {
+  if (step === 'failed') return mayBecomeHealthySoon(plan, unit, move) ? 'arrives' : step;
+  if (step !== 'arrives' && step !== 'there') return step;
+  return judgeReach(plan, { unit, machine: move.to }).type === 'failed' ? 'failed' : step;
+}
+
 /** Describes a failure with the health check's result, since the copy's state will be deleted. */
-function failurePhrase(model: Model, unit: string, machine: string): string {
+function failurePhrase(plan: PlanState, unit: string, machine: string): string {
+  const { model } = plan;
+  const reach = judgeReach(plan, { unit, machine });
+  if (reach.type === 'failed') return `${unit} failed on ${machine}: ${reach.reason}`;
   const state = reportedState(model, unit, machine);
   const isUnhealthy = state !== null && healthStatusOn(model, unit, machine) === 'failing';
   const why = isUnhealthy ? `: ${describeFailedOutcome(state)}` : '';

@@ -1,6 +1,7 @@
 import { maxParallelMoves } from '@muster/core/model/move';
 import type { RequestedMove } from '@muster/core/model/move';
 import { defaultAvailability } from '@muster/core/options/availability';
+import { missingReachOf } from '@muster/core/status/proxy-reach';
 import { hasReachedDesiredState } from '../hosts/unit-status.ts';
 import { isAddressUnpublished } from '../model/copy-address.ts';
 import { assignedSpecOn } from '../model/rolling-units.ts';
@@ -19,7 +20,9 @@ export function withWarmUpStage(
   if (asker.type !== 'drain' || order !== 'successor-first' || state.progress.type !== 'moves')
     return state;
   const isUp = (unit: string): boolean =>
-    hasReachedDesiredState(model, unit, to) && !isAddressUnpublished(model, unit, to);
+    hasReachedDesiredState(model, unit, to) &&
+    !isAddressUnpublished(model, unit, to) &&
+    missingReachOf(model.snapshot, { unit, machine: to }) === null;
   if (!units.every(isUp)) return state;
   const areWarm = units.map((unit) => {
     const { warmUpMs } =

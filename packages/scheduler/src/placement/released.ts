@@ -1,7 +1,7 @@
 import type { Assignment } from '@muster/core/model/assignment';
 import { isTriggerUnit } from '@muster/core/options/companions';
 import { isActive, isDown } from '@muster/core/status/activity';
-import { isUpForMinReady } from './availability.ts';
+import { judgeReach, mayReplaceOldCopy } from './availability.ts';
 import { isMachineForgotten } from './plan-state.ts';
 import type { DesiredPlacements, PlanState } from './plan-state.ts';
 import { addUnit, isSchedulable, removeUnit } from '../hosts/host.ts';
@@ -55,12 +55,13 @@ export function resolveReleasedCopies(
   const released = [...wanted.values()].filter(({ role }) => role === 'released');
   if (released.length === 0 || !isSchedulable(plan.model.hosts.get(holder))) return;
   if (plan.retainedCopies.has(unit.name)) return;
-  if (isUpForMinReady(plan, unit.name, holder)) {
+  if (mayReplaceOldCopy(plan, unit.name, holder)) {
     if (mayHaveDiedBeforeTerm(plan, unit.name, holder)) return;
     for (const { machine } of released) wanted.delete(machine);
     return;
   }
-  if (!hasFailedOn(plan.model, unit.name, holder)) return;
+  const isUnreachable = judgeReach(plan, { unit: unit.name, machine: holder }).type === 'failed';
+  if (!isUnreachable && !hasFailedOn(plan.model, unit.name, holder)) return;
   const how = failureVerb(plan.model, unit.name, holder);
   const running = released.find(({ machine }) => canBecomeHolder(plan, unit, machine));
   if (running === undefined) return;

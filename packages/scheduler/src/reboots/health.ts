@@ -3,6 +3,7 @@ import type { RebootTask } from '@muster/core/model/maintenance';
 import { unknownNextOsVersion } from '@muster/core/model/update';
 import type { MachineOsStatus } from '@muster/core/model/update';
 import { unfinishedUndos } from '@muster/core/updates/package-undo';
+import { reachFailureOf } from '@muster/core/status/proxy-reach';
 import {
   conditionOn,
   hasFailedOn,
@@ -111,6 +112,10 @@ function unitProblem(model: Model, reboot: Reboot): string | null {
       return `${failed} is flapping there: it has restarted at least 5 times in 10 min`;
     const isUnhealthy = healthStatusOn(model, failed, id) === 'failing';
     return `${failed} ${isUnhealthy ? 'is unhealthy' : 'has failed'} there`;
+  }
+  for (const unit of names) {
+    const failure = reachFailureOf(model.snapshot, { unit, machine: id });
+    if (failure !== null) return `${unit} is up there, but ${failure}`;
   }
   const starting = names.find((name) => !hasReachedDesiredState(model, name, id));
   return starting === undefined ? null : `${starting} is not up yet`;

@@ -6,7 +6,7 @@
  * other. The only further state is the `stage` of the request in `change/<name>`:
  *
  * - `starting`: the old instances get the requests, and the surge copies start on standby. The
- *   stage ends when all of them are up, and the proxies have loaded any new access rules.
+ *   stage ends when all of them are up, and the proxies reach them and have any new access rules.
  * - `switched`: the surge copies get the requests, and the old instances run on standby. The stage
  *   ends when each copy has served for `CanarySec=`, and any `RouteErrorLimit=` has been checked.
  * - `restarting`: the instances get their new file, regardless of `MaxUnavailable=`, because the
@@ -54,9 +54,10 @@ import { rejectionReason } from '../constraints/filter.ts';
 import { hasClients, hasFailedOn, holderOf, isRunning } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { needsSurgeCopy } from '../model/rolling-units.ts';
+import { judgeReach } from '../placement/availability.ts';
 import type { PlanState } from '../placement/plan-state.ts';
 import { awaitsErrorCheck } from './error-checks.ts';
-import { rollingUpdateFaultOf, watchesInParallel } from './faults.ts';
+import { reachFaultOf, rollingUpdateFaultOf, watchesInParallel } from './faults.ts';
 import type { ChangeFault } from './faults.ts';
 import { hasRunningAgent } from './members.ts';
 import { instancesOf } from '../model/workload.ts';
@@ -172,8 +173,11 @@ function nextStage(
   });
   if (stage === 'restarting')
     return ready.length === 0 && waiting.some(serves) ? 'starting' : stage;
+  const reached = ready.filter(
+    ({ address }) => judgeReach({ model, upTimer }, address).type === 'reached',
+  );
   if (stage === 'starting')
-    return ready.length === all.length && areNewRulesLoaded(model, waiting, ready)
+    return reached.length === all.length && areNewRulesLoaded(model, waiting, ready)
       ? 'switched'
       : stage;
   const available = ready.filter(({ unit: { name, hash }, address }) => {
@@ -182,7 +186,8 @@ function nextStage(
     return address.isStandby !== true && upTimer.hasLasted(snapshot, address, ms);
   });
   const isChecked = !all.some(({ unit }) => awaitsErrorCheck(requests, unit));
-  return isChecked && available.length === all.length ? 'restarting' : stage;
+  const isProven = available.length === all.length && reached.length === all.length;
+  return isChecked && isProven ? 'restarting' : stage;
 }
 
 /**
@@ -219,9 +224,10 @@ function currentSurgeCopy(snapshot: ClusterSnapshot, unit: Unit): Assignment | u
 
 /** Returns how the surge copy of a waiting instance has failed, and on which machine, or null. */
 export function surgeFaultOf(
-  { model, upTimer, options }: PlanState,
+  plan: PlanState,
   { unit, copy: own }: ChangeMember,
 ): (ChangeFault & { readonly machine: string }) | null {
+  const { model, upTimer, options } = plan;
   if (surgeVersionOf(model.snapshot, unit.name) !== unit.hash) return null;
   const sidecar = dependencyStoppedWith(model.snapshot, unit);
   if (sidecar !== null) {
@@ -230,7 +236,7 @@ export function surgeFaultOf(
   }
   const copy = currentSurgeCopy(model.snapshot, unit);
   if (copy !== undefined && model.hosts.has(copy.machine)) {
-    const fault = rollingUpdateFaultOf(model, copy);
+    const fault = rollingUpdateFaultOf(model, copy) ?? reachFaultOf(plan, copy);
     return (
       fault && {
         ...fault,

@@ -8,8 +8,8 @@
  *   that, or at once if the change interrupts nothing. A turn may also be a move to another
  *   machine.
  * - Updated: its assignment has the new file, so its agent restarts it if that is needed.
- * - Available: it has been up with the new file for `MinReadySec=`, which makes room for more
- *   turns.
+ * - Available: it has been up with the new file for `MinReadySec=`, and the proxies reach it
+ *   (`proxy-reach.ts` in core). That makes room for more turns.
  *
  * This file judges the update as a whole, in each plan and before any turn is given. The result is
  * stored in `change/<name>`, whose states are:
@@ -58,6 +58,7 @@ import {
 import type { Model } from '../model/model.ts';
 import { isMoveForLatestChange } from '../moves/move-progress.ts';
 import { isAddressUnpublished } from '../model/copy-address.ts';
+import { judgeReach } from '../placement/availability.ts';
 import type { PlanState } from '../placement/plan-state.ts';
 import {
   advanceBlueGreenStages,
@@ -70,6 +71,7 @@ import type { ErrorVerdicts } from './error-checks.ts';
 import {
   crashDuringChange,
   crashFaultOf,
+  reachFaultOf,
   requirementsOf,
   rollingUpdateFaultOf,
   watchesInParallel,
@@ -316,7 +318,7 @@ function withFaults(
   for (const { instance, machine, ...fault } of faults) note(instance, machine, fault, true);
   for (const member of members.updated.filter(isAssignmentCurrent)) {
     const { unit, copy } = member;
-    const fault = vanishingOf(plan, record, copy.machine) ?? faultOfMember(model, member);
+    const fault = vanishingOf(plan, record, copy.machine) ?? faultOfMember(plan, member);
     if (fault === null && !isVersionRolledBack(model, member, { ...record, failures })) continue;
     if (fault !== null) note(unit, copy.machine, fault);
     if (copy.modRevision < since || !mayRollBack(plan, member, { ...members, failures })) continue;
@@ -363,12 +365,13 @@ function vanishingOf(
 }
 
 /** Returns the copy's fault. Without a health check, a rolling move tries other machines first. */
-function faultOfMember(model: Model, { unit, copy }: ChangeMember): ChangeFault | null {
+function faultOfMember(plan: PlanState, { unit, copy }: ChangeMember): ChangeFault | null {
+  const { model } = plan;
   const isTriedElsewhere = movesUnderWay(model.snapshot.moves).some(({ asker, units }) => {
     return asker.type === 'rolling' && units.includes(unit.name);
   });
   if (!isTriedElsewhere || requirementsOf(model, copy).check !== null)
-    return rollingUpdateFaultOf(model, copy);
+    return rollingUpdateFaultOf(model, copy) ?? reachFaultOf(plan, copy);
   const crash = crashFaultOf(model, copy);
   return crash?.code === 'crashed' ? crash : null;
 }
@@ -382,9 +385,9 @@ function availabilityOf(
   const hasLasted = (member: ChangeMember, ms: number): boolean => {
     const { unit, machine } = member.copy;
     if (!isAssignmentCurrent(member) || !hasReachedDesiredState(model, unit, machine)) return false;
-    return (
-      !isAddressUnpublished(model, unit, machine) && upTimer.hasLasted(snapshot, member.copy, ms)
-    );
+    if (isAddressUnpublished(model, unit, machine)) return false;
+    const isReached = judgeReach({ model, upTimer }, member.copy).type === 'reached';
+    return upTimer.hasLasted(snapshot, member.copy, ms) && isReached;
   };
   const [available, unavailable] = [[] as ChangeMember[], [] as ChangeMember[]];
   for (const member of updated) {

@@ -4,6 +4,7 @@ import { hasCurrentCounters } from '@muster/core/model/restart-counters';
 import { waitsForTurn, takesTurns } from '@muster/core/model/rolling-update';
 import type { ChangeFailure } from '@muster/core/model/rolling-update';
 import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
+import { reachFailureOf } from '@muster/core/status/proxy-reach';
 import { hasReachedDesiredState, isRunning } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import type { PlanState } from '../placement/plan-state.ts';
@@ -43,7 +44,7 @@ export function recoveredFailedCopy(plan: PlanState, failure: ChangeFailure): As
   const { model, upTimer } = plan;
   const copy = retriedCopy(model, failure);
   if (copy === null || !hasReachedDesiredState(model, copy.unit, copy.machine)) return null;
-  if (isIdle(model, copy)) return null;
+  if (isIdle(model, copy) || reachFailureOf(model.snapshot, copy) !== null) return null;
   const { minReadyMs } = requirementsOf(model, copy).availability;
   const ms = hasCrashedLate(model, failure, copy) ? Math.max(afterCrashMs, minReadyMs) : minReadyMs;
   return upTimer.hasLasted(model.snapshot, copy, ms) ? copy : null;
@@ -56,6 +57,7 @@ export function mayFailureClearSoon(model: Model, failure: ChangeFailure): boole
   if (hasCrashedLate(model, failure, copy) || isIdle(model, copy)) return false;
   const unit = model.snapshot.units.get(copy.unit);
   if (unit !== undefined && !hasCurrentCounters(unit, copy)) return true;
-  if (hasReachedDesiredState(model, copy.unit, copy.machine)) return true;
+  if (hasReachedDesiredState(model, copy.unit, copy.machine))
+    return reachFailureOf(model.snapshot, copy) === null;
   return rollingUpdateFaultOf(model, copy) === null;
 }

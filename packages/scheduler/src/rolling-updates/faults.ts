@@ -11,6 +11,8 @@ import { unitFactsIn } from '@muster/core/unit-facts/unit-facts';
 import { withoutSurgePrefix } from '@muster/core/unit-file/surge-name';
 import { conditionOn, hasFailedOn, upToDateState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
+import { judgeReach } from '../placement/availability.ts';
+import type { PlanState } from '../placement/plan-state.ts';
 
 /** Describes how a copy has failed a rolling update. */
 export type ChangeFault = Pick<ChangeFailure, 'code' | 'reason' | 'invocationId'>;
@@ -35,6 +37,14 @@ export function rollingUpdateFaultOf(model: Model, copy: Assignment): ChangeFaul
   const reason = describeFailedOutcome(state, requirementsOf(model, copy).check?.startMs);
   const isUnhealthy = conditionOn(model, unit, machine) === 'unhealthy';
   return { code: isUnhealthy ? 'unhealthy' : (crash?.code ?? 'failed'), reason, invocationId };
+}
+
+/** Returns the fault of a copy that works on its machine, but that a proxy cannot connect to. */
+export function reachFaultOf(plan: PlanState, copy: Assignment): ChangeFault | null {
+  const reach = judgeReach(plan, copy);
+  return reach.type === 'failed'
+    ? { code: 'failed', reason: reach.reason, invocationId: null }
+    : null;
 }
 
 /**

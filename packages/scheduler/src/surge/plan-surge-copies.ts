@@ -27,6 +27,8 @@ import { needsSurgeCopy } from '../model/rolling-units.ts';
 import { staleProxyRoutesReason } from '../moves/ingress-machines.ts';
 import type { FailedMachineTimes } from '../placement/plan.ts';
 import type { CopyUptimeTimer } from '../placement/up-timer.ts';
+import { isAddressUnpublished } from '../model/copy-address.ts';
+import { judgeReach } from '../placement/availability.ts';
 
 interface SurgeInput {
   readonly model: Model;
@@ -155,8 +157,12 @@ function standsInForInstance({ model, failed, timer }: SurgeInput, unit: Unit): 
     return version === unit.hash && blockingFailure(snapshot, unit) === null;
   if (hasFailedOn(model, unit.name, copy.machine)) return false;
   if (!hasReachedDesiredState(model, unit.name, copy.machine)) return true;
-  if (watchesInParallel(model, copy)) return false;
-  return !timer.hasLasted(snapshot, copy, requirementsOf(model, copy).availability.minReadyMs);
+  const isReached =
+    !isAddressUnpublished(model, unit.name, copy.machine) &&
+    judgeReach({ model, upTimer: timer }, copy).type === 'reached';
+  if (watchesInParallel(model, copy)) return !isReached;
+  const { minReadyMs } = requirementsOf(model, copy).availability;
+  return !timer.hasLasted(snapshot, copy, minReadyMs) || !isReached;
 }
 
 /** Whether an instance without a machine lacks only the resources that its surge copy reserves. */

@@ -2,6 +2,7 @@ import type { Assignment } from '@muster/core/model/assignment';
 import type { Unit } from '@muster/core/model/unit';
 import { availableLastHealthyVersion } from '@muster/core/status/failed-change';
 import { templateOrName } from '@muster/core/unit-file/unit-name';
+import { missingReachOf } from '@muster/core/status/proxy-reach';
 import { hasReachedDesiredState } from '../hosts/unit-status.ts';
 import { workloadOf } from '../model/workload.ts';
 import { areNewRulesLoaded } from '../rolling-updates/blue-green.ts';
@@ -12,9 +13,7 @@ import type { TurnDecisionInput } from './turn-context.ts';
  * Whether a rolling update goes on although this updated copy has not been up for `MinReadySec=`.
  *
  * That needs a version to return to, because all instances may have the new one before the first
- * crashes. A restart with the same file has none, and so waits for each instance. No proxy has to
- * confirm the copy's address: each one reads the addresses in order, so it has added this copy before
- * it releases the next one, whose stop waits for that.
+ * crashes. A restart with the same file has none, and so waits for each instance.
  */
 export function letsNextInstanceGo(
   { model, canaries }: TurnDecisionInput,
@@ -28,5 +27,6 @@ export function letsNextInstanceGo(
   const address = snapshot.addresses.get(unit.name)?.get(copy.machine);
   if (address?.isUp !== true || !hasReachedDesiredState(model, unit.name, copy.machine))
     return false;
+  if (missingReachOf(model.snapshot, copy) !== null) return false;
   return areNewRulesLoaded(model, workloadOf(model, group).waiting, [{ address }]);
 }

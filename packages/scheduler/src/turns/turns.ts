@@ -8,7 +8,7 @@ import type { Host } from '../hosts/host.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
 import { needsSurgeCopy, turnRestartsCopy } from '../model/rolling-units.ts';
-import { isUpForMinReady } from '../placement/availability.ts';
+import { isUpForMinReady, mayReplaceOldCopy } from '../placement/availability.ts';
 import type { PlanState } from '../placement/plan-state.ts';
 import {
   updateChangesResources,
@@ -83,7 +83,9 @@ export function decideTurns(plan: PlanState, steady: CredentialRestartCache | nu
     changeRequests,
     isAvailable: (name, machine) => isUpForMinReady(plan, name, machine),
   };
-  const rolling = new Turns(context).decide();
+  const isAvailable = (name: string, machine: string): boolean =>
+    mayReplaceOldCopy(plan, name, machine);
+  const rolling = new Turns({ ...context, isAvailable }).decide();
   // The sample checks only `MinReadySec=`, which is not enough while a canary is pending.
   const sample = canaries.size === 0 ? steady?.sample(model, plan.upTimer) : undefined;
   const credentials = decideCredentialTurns(context, sample);

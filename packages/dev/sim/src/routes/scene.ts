@@ -15,6 +15,8 @@ export interface Site {
   readonly machine: SimMachine;
   readonly prober: FakeProber;
   readonly haproxy: FakeHaproxy;
+  /** What becomes of the probes of its proxy, by the address that they go to. Others succeed. */
+  readonly probes: Map<string, 'dropped' | 'stuck'>;
   /** The faults of its musterd or of its way to etcd, including those that have just ended. */
   faults: number;
 }

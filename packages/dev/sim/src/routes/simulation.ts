@@ -58,6 +58,8 @@ const shownFields =
   'project paths isUp isFailing isStandby ports port routes host path order attempts'.split(' ');
 const nothing = (): void => undefined;
 
+const probeMs = { dropped: 2_000, stuck: 3_600_000 };
+
 /** One seed of the scenario `routes`, `blue-green` or `rollouts`. */
 export class RoutesSimulation {
   readonly #options: SimulationOptions;
@@ -170,6 +172,11 @@ export class RoutesSimulation {
           host: ofProcess(process, haproxy),
           registry,
           fetch,
+          connect: async ({ ip }) => {
+            const fate = site.probes.get(ip);
+            await clock.sleep(fate === undefined ? 5 : probeMs[fate], stopSignal);
+            return fate === undefined;
+          },
           clock,
           log,
         }),
@@ -183,7 +190,8 @@ export class RoutesSimulation {
       ...own,
       observer: this.#observer(() => site),
     });
-    const site: Site = { id, ip: `10.0.0.${number}`, machine, prober, haproxy, faults: 0 };
+    const ip = `10.0.0.${number}`;
+    const site: Site = { id, ip, machine, prober, haproxy, probes: new Map(), faults: 0 };
     return site;
   }
 
