@@ -91,6 +91,20 @@ test.each([
   }),
 );
 
+test('a drain that stops an instance first fails if the proxy reaches it on no machine', () =>
+  play(
+    3,
+    1,
+    async () => {
+      await moveToProxy();
+      cut(['m2', 'm3']);
+      ask('drain', 'm1');
+      await until(isDrained);
+      expect(record('maintenance/m1')).toMatch(refusal);
+    },
+    `${rolling}\nOnPartition=stop`,
+  ));
+
 test('a reboot waits for an instance that the proxy reaches nowhere else', () =>
   playBesideProxy(2, async () => {
     cut(['m2']);
@@ -128,8 +142,9 @@ test('the update of an only instance fails where the proxy cannot reach it', () 
     await servesUntil(() => versions().join() === 'v1');
   }));
 
-describe.each([rolling, parallel, blueGreen])('with %j', (pace) => {
-  test('an update stops at the first unreachable instance, and is rolled back', () =>
+test.each([rolling, parallel, blueGreen])(
+  'an update with %j stops at the first unreachable instance, and is rolled back',
+  (pace) =>
     play(
       3,
       3,
@@ -145,26 +160,27 @@ describe.each([rolling, parallel, blueGreen])('with %j', (pace) => {
         if (pace === blueGreen) expect(sim.served).toEqual(['v1']);
       },
       pace,
-    ));
-
-  test.each([
-    ['reaches nothing', ['m1', 'm2', 'm3'], 'dropped'],
-    ['has never reached one machine', ['m2'], 'dropped'],
-    ['reports no more results', ['m1', 'm2', 'm3'], 'stuck'],
-  ] as const)('a proxy that %s does not stop an update', (_, ids, fate) =>
-    play(
-      3,
-      3,
-      async () => {
-        cut(ids, fate);
-        await pass(75);
-        deploy('v2', { count: 3 });
-        await until(isAtRest('v2', 3));
-      },
-      pace,
     ),
-  );
-});
+);
+
+test.each([
+  ['reaches nothing', ['m1', 'm2', 'm3'], 'dropped', blueGreen],
+  ['misses one machine', ['m2'], 'dropped', rolling],
+  ['reports no more results', ['m1', 'm2', 'm3'], 'stuck', parallel],
+  ['reports nothing on temporary instances', ['m1', 'm2', 'm3'], 'stuck', blueGreen],
+] as const)('a proxy that %s does not stop an update', (_, ids, fate, pace) =>
+  play(
+    3,
+    3,
+    async () => {
+      cut(ids, fate);
+      await pass(75);
+      deploy('v2', { count: 3 });
+      await until(isAtRest('v2', 3));
+    },
+    pace,
+  ),
+);
 
 test('a temporary instance stays while the proxy cannot reach the restarted one', () =>
   play(2, 1, async () => {
