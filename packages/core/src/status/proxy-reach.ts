@@ -9,6 +9,7 @@
 
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Address } from '../model/address.ts';
+import { movesUnderWay } from '../model/move.ts';
 import { isUpgraded } from '../model/releases.ts';
 import type { ProxyReport } from '../model/route.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
@@ -53,12 +54,14 @@ export function withExpectedProxies(
   if (address.routes === undefined || !isUpgraded(snapshot)) return address;
   const replaced = addressesReplacedBy(snapshot, address);
   // A copy that only gets other fields, as at a blue-green switch, still has to be reached.
-  const open = address.isUp ? addressOfCurrentRun(snapshot, address)?.expectedProxies : undefined;
+  const current = address.isUp ? addressOfCurrentRun(snapshot, address) : null;
+  const unfinished = [current, ...replaced.filter((at) => isFailedAttempt(snapshot, at))];
+  const open = new Set(unfinished.flatMap((at) => at?.expectedProxies ?? []));
   const expectedProxies = [...snapshot.proxies.values()]
     .filter(
       ({ machine, hash }) => hash !== null && snapshot.machines.get(machine)?.awaySince === null,
     )
-    .filter((proxy) => open?.includes(proxy.machine) || replaced.some((at) => reached(proxy, at)))
+    .filter((proxy) => open.has(proxy.machine) || replaced.some((at) => reached(proxy, at)))
     .map(({ machine }) => machine);
   return expectedProxies.length === 0 ? address : { ...address, expectedProxies };
 }
@@ -82,6 +85,13 @@ function addressesReplacedBy(snapshot: ClusterSnapshot, { unit, machine }: Copy)
     // A forced drain has to empty its machine even if that is the only one which a proxy reaches.
     return task?.type !== 'drain' || task.isForced !== true;
   });
+}
+
+/** Whether a move has failed on this machine. Its next attempt has to satisfy the same proxies. */
+function isFailedAttempt({ moves }: ClusterSnapshot, { unit, machine }: Copy): boolean {
+  return movesUnderWay(moves).some(
+    ({ units, failedOn }) => units.includes(unit) && failedOn.includes(machine),
+  );
 }
 
 /** Whether the proxy reaches the address. If it is down or not probed yet, the last result counts. */

@@ -46,8 +46,8 @@ function ask(type: MachineRequest, machine: string): void {
 }
 
 async function moveToProxy(): Promise<void> {
-  if (places().join() !== 'm1') ask('move', 'm1');
-  await until(() => places().join() === 'm1');
+  if (!places().includes('m1')) ask('move', 'm1');
+  await until(() => places().includes('m1') && !sim.scene.records.has('moves'));
   await pass(3);
 }
 
@@ -94,7 +94,7 @@ test.each([
 test('a drain that stops an instance first fails if the proxy reaches it on no machine', () =>
   play(
     3,
-    1,
+    2,
     async () => {
       await moveToProxy();
       cut(['m2', 'm3']);
