@@ -157,7 +157,7 @@ test.each([rolling, parallel, blueGreen])(
           return refusal.test(change());
         });
         await until(() => versions().join() === 'v1,v1,v1');
-        if (pace === blueGreen) expect(sim.served).toEqual(['v1']);
+        expect(sim.served.some((each) => each.includes('v2'))).toBe(pace !== blueGreen);
       },
       pace,
     ),
