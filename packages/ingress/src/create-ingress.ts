@@ -1,9 +1,12 @@
+import { networkInterfaces } from 'node:os';
 import type { FetchCredentialValue } from '@muster/agent/credentials/local-credentials';
+import { echoOverTcp, measurePathMtu } from '@muster/client/path-mtu';
 import type { ComponentContext } from '@muster/host/config/running-config';
 import type { Registry } from '@muster/registry/registry';
 import { CertificateController } from './certificates/certificate-controller.ts';
 import { createCertificateIssuers } from './certificates/create-issuers.ts';
 import { LocalHaproxy } from './proxy/local-haproxy.ts';
+import { PacketSizeProber } from './proxy/packet-size.ts';
 import { ProxyController } from './proxy/proxy-controller.ts';
 import { connectOverTcp } from './proxy/reachability.ts';
 
@@ -12,11 +15,18 @@ export function createProxyController(
   { config, registry, clock, log }: ComponentContext & { readonly registry: Registry },
   fetch: FetchCredentialValue,
 ): ProxyController {
+  const packets = new PacketSizeProber({
+    clock,
+    apiUrlOf: async (id) => (await registry.units.machine(id))?.apiUrl ?? null,
+    measure: (ip, port) => measurePathMtu(echoOverTcp(ip, port), clock),
+    interfaces: networkInterfaces,
+  });
   return new ProxyController({
     host: new LocalHaproxy({ config, clock }),
     registry,
     fetch,
-    connect: connectOverTcp,
+    connect: async (server) => (await connectOverTcp(server)) && packets.passes(server),
+    mtuOf: (machine) => packets.mtuOf(machine),
     clock,
     log: log.child({ component: 'proxy' }),
   });

@@ -8,6 +8,7 @@ import type { Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { connect as tlsConnect, TLSSocket } from 'node:tls';
+import { echoOverTcp, fullProbeBytes } from '@muster/client/path-mtu';
 import type { TlsMaterial } from '@muster/control/common/peers';
 import { freePort } from '../../../registry/src/testing/free-port.ts';
 import { makeTls } from '../testing/make-tls.ts';
@@ -236,6 +237,16 @@ describe('a change of listeners', () => {
     expect(existsSync(path.join(dir, 'a'))).toBe(false);
     await expect(listen([unix('a')])).rejects.toThrow('the API is closed');
   });
+});
+
+test.each(['HTTP', 'HTTPS'])('a port for %s echoes packet probes, up to a limit', async (kind) => {
+  const tls = kind === 'HTTPS' ? first : null;
+  const [bound = ''] = await listen(['tcp:127.0.0.1:0'], { tls, insecure: true });
+  const echo = echoOverTcp('127.0.0.1', Number(bound.split(':').at(-1)));
+  const { signal } = new AbortController();
+  const sizes = [576, fullProbeBytes, 2 * fullProbeBytes];
+  expect(await Promise.all(sizes.map((each) => echo(each, signal)))).toEqual([true, true, false]);
+  expect(await textOf(await get(bound, '/', tls))).toBe('answer');
 });
 
 describe('closing', () => {

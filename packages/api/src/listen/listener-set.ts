@@ -28,6 +28,7 @@ import {
 import type { ListenAddress } from './listen-address.ts';
 import { findUnixGroupId, Listener, removeStaleSocket } from './listener.ts';
 import type { InheritedSocket, SocketPermissions } from './listener.ts';
+import { echoProbeOrServe } from './packet-echo.ts';
 
 export interface ListenOptions extends SocketPermissions {
   /** For TCP, where clients must present a certificate of this CA. Null means no TLS. */
@@ -197,7 +198,8 @@ export class ListenerSet {
     const listener = new Listener({
       onConnection: (socket) => {
         if (isForReaders) markReadOnlySocket(socket);
-        this.#accept(listener, socket);
+        if (listener.address?.type !== 'tcp') this.#accept(listener, socket);
+        else echoProbeOrServe(socket, () => this.#accept(listener, socket));
       },
       onError: (err) => this.#options.log.error({ err, listener: addressOf(listener) }, 'listener'),
     });

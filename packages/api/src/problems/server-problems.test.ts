@@ -1,3 +1,4 @@
+import { packetSizeHint } from '@muster/core/status/packet-size';
 import { findDownServers } from '@muster/control/problems/server-problems';
 import type { DataOperation } from '@muster/core/model/data-operation';
 import { recordVersion } from '@muster/core/model/releases';
@@ -60,7 +61,7 @@ test('a dead server is a problem until it is back, although no record changes', 
         code: 'server-down',
         title: 'The server m3 is down',
         why: 'Its etcd at 10.0.0.3 does not answer.\n3 servers vote, 2 answer, no more may fail.',
-        remedy: `Start ${third}, or repair its network. That loses nothing.\nIf it is lost for good, remove the machine from the cluster: musterctl machine forget ${third}\nThen replace it: musterctl setup root@ANY-SERVER root@NEW-HOST`,
+        remedy: `Start ${third}, or repair its network. That loses nothing.\n${packetSizeHint}\nIf it is lost for good, remove the machine from the cluster: musterctl machine forget ${third}\nThen replace it: musterctl setup root@ANY-SERVER root@NEW-HOST`,
         machines: [third],
       },
     ],

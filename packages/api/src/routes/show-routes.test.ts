@@ -68,6 +68,19 @@ test('a copy that a proxy cannot reach is a problem for as long as the copy is u
   expect(await problems()).toEqual([]);
 });
 
+test('a proxy whose full-size packets are dropped names the MTU to set, and no firewall', async () => {
+  routed.serveShop();
+  const copy = { unit: 'shop@2.service', machine: idOf(2), port: 20_419, mtu: 1400 };
+  routed.load(1, { unreachable: [copy] });
+  expect(await problems()).toMatchObject([
+    {
+      code: 'proxy-cannot-connect',
+      why: has(`The network to ${idOf(2)} drops full-size packets`),
+      remedy: expect.stringMatching(/^Lower the MTU .* mtu 1400$/),
+    },
+  ]);
+});
+
 test('a failing route is one problem of its project, unless its units opt out', async () => {
   routed.serveShop();
   routed.setHost({ project: 'store' });

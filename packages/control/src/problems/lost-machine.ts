@@ -3,6 +3,7 @@ import { unitsTiedTo } from '@muster/core/data/directories';
 import { emptyStartCommand, hasOrGetsPin, unitsBoundToData } from '@muster/core/data/kept-data';
 import { advisedSteps, wayBackLine, wayBackOf } from '@muster/core/data/way-back';
 import { machineNeededBy } from '@muster/core/model/data-operation';
+import { packetSizeHint } from '@muster/core/status/packet-size';
 import { shortList } from '@muster/core/text/first-few';
 import { adviceDuringOperation } from './data-operation-problems.ts';
 import { certificateExpiredOn, rejoinAdvice } from './expiry-problems.ts';
@@ -68,7 +69,7 @@ export function downMachineRemedy(evidence: ProblemEvidence, id: string): string
   const forget = `musterctl machine forget ${id}`;
   const steps = [
     certificateExpiredOn(evidence, id) === null
-      ? `Start ${id}, or repair its network. That loses nothing.`
+      ? `Start ${id}, or repair its network. That loses nothing.\n${packetSizeHint}`
       : `Start ${id} if it is off. ${rejoinAdvice(isServer)}`,
   ];
   // Units with data keep waiting for a machine that was forgotten, and that cannot come back.

@@ -1,4 +1,5 @@
 import type { ProblemFinding } from '@muster/core/status/finding';
+import { packetSizeHint } from '@muster/core/status/packet-size';
 import type { ProblemFinder } from './finder.ts';
 
 /** Finds the machines that keep their lease, although the leader no longer reaches their API. */
@@ -23,6 +24,7 @@ function silentMachine(id: string, apiUrl: string, since: number): ProblemFindin
     why: `It still reports to etcd, but the leader can no longer connect to ${apiUrl}.`,
     remedy: [
       'Check its firewall and its network, and whether an update has changed them.',
+      packetSizeHint,
       `To move its units away meanwhile: musterctl drain ${id}`,
     ].join('\n'),
     machines: [id],
@@ -36,7 +38,7 @@ function cutOffLeader(id: string, since: number): ProblemFinding {
     title: `The leader, ${id}, cannot connect to the other machines`,
     impact: 'Units run on, but a canary of OS updates cannot pass.',
     why: 'They still report to etcd, but it no longer reaches the API of any other machine.',
-    remedy: `Check the network of ${id}, and any firewall rule that all machines share.`,
+    remedy: `Check the network of ${id}, and any firewall rule that all machines share.\n${packetSizeHint}`,
     machines: [id],
     since,
   };

@@ -4,7 +4,8 @@ import { routeKey } from '@muster/core/routes/backends';
 import { groupBy } from '@muster/core/runtime/group-by';
 import type { CertificateStatus } from '@muster/core/status/certificate-status';
 import type { ProblemFinding } from '@muster/core/status/finding';
-import { describeUnreachablePorts } from '@muster/core/status/proxy-status';
+import { mtuRemedy } from '@muster/core/status/packet-size';
+import { describeUnreachablePorts, smallestMtu } from '@muster/core/status/proxy-status';
 import { routesStatus } from '@muster/core/status/route-status';
 import type { RoutesStatus, RouteStatus } from '@muster/core/status/route-status';
 import { shortList } from '@muster/core/text/first-few';
@@ -68,11 +69,17 @@ export const findProxyProblems: ProblemFinder = (evidence) =>
 export const findUnreachableCopies: ProblemFinder = (evidence) =>
   statusOf(evidence).proxies.flatMap(({ machine, unreachable }) => {
     if (unreachable === undefined) return [];
+    const mtu = smallestMtu(unreachable);
+    const steps = [
+      mtu !== null && mtuRemedy(mtu),
+      unreachable.some((copy) => copy.mtu === undefined) &&
+        "Allow all ports between the machines in their firewalls, and in your provider's.",
+    ];
     return {
       subject: machine,
       title: `Requests through the proxy on ${machine} may fail`,
       why: `The proxy cannot connect to ${describeUnreachablePorts(unreachable)}.`,
-      remedy: "Allow all ports between the machines in their firewalls, and in your provider's.",
+      remedy: steps.filter(Boolean).join('\n'),
       machines: [machine],
     };
   });

@@ -167,6 +167,8 @@ export interface UnconnectableCopy {
   readonly unit: string;
   readonly machine: string;
   readonly port: number;
+  /** Set if connections open, but full-size packets are dropped. Packets of this size pass. */
+  readonly mtu?: number | undefined;
 }
 
 /** A host name becomes part of credential names, which are limited to 200 characters. */

@@ -1,3 +1,4 @@
+import { packetSizeHint } from '../status/packet-size.ts';
 import type { ServerHealth } from './server-health.ts';
 
 /** The servers, their health reports and etcd's members, as one musterd has just observed them. */
@@ -52,6 +53,7 @@ export const noMajorityEffects =
 
 export const noMajoritySteps = [
   'Bring back most of the servers, or the network to them. That loses nothing, and the cluster goes on by itself.',
+  packetSizeHint,
   'Only if they are lost for good, make sure that they are off. Recovering removes them, and loses changes that only they had. Run on one that is left: musterctl recover',
 ];
 

@@ -3,6 +3,7 @@ import type { Address } from '../model/address.ts';
 import type { ProxyReport, UnconnectableCopy } from '../model/route.ts';
 import { shortList } from '../text/first-few.ts';
 import { isServing } from './condition.ts';
+import { dropsLargePackets } from './packet-size.ts';
 
 /**
  * The states of an ingress machine's proxy:
@@ -59,9 +60,19 @@ function unprobedUnits({ proxies, addresses }: ClusterSnapshot, machine: string)
 }
 
 export function describeUnreachablePorts(copies: readonly UnconnectableCopy[]): string {
-  return shortList(
+  const ports = shortList(
     copies.map(({ unit, machine, port }) => `port ${port} of ${unit} on ${machine}`),
   );
+  const mtu = smallestMtu(copies);
+  if (mtu === null) return ports;
+  const machines = new Set(copies.flatMap((each) => (each.mtu === undefined ? [] : each.machine)));
+  return `${ports}. The network to ${shortList([...machines])} ${dropsLargePackets(mtu)}`;
+}
+
+/** Returns the MTU with which all these copies are reached. Null if packet size is not the cause. */
+export function smallestMtu(copies: readonly UnconnectableCopy[]): number | null {
+  const mtus = copies.flatMap(({ mtu }) => mtu ?? []);
+  return mtus.length === 0 ? null : Math.min(...mtus);
 }
 
 function evaluateProxy(

@@ -28,6 +28,8 @@ export interface ProxyDependencies extends ClockAndLog {
   readonly fetch: FetchCredentialValue;
   /** Tests the connection to a server. If absent, all servers count as reachable. */
   readonly connect?: ConnectionProbe;
+  /** Returns the MTU that works, if `connect` fails for a machine because of the packet size. */
+  readonly mtuOf?: (machine: string) => number | undefined;
 }
 
 const nothing: PersistedProxyState = {

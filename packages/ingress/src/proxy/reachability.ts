@@ -1,10 +1,10 @@
 import { connect } from 'node:net';
 import type { Clock } from '@muster/core/runtime/clock';
 import { backendServerName } from '../haproxy/tables.ts';
-import type { BackendServer, Endpoint } from '../haproxy/tables.ts';
+import type { BackendServer } from '../haproxy/tables.ts';
 
-/** Returns whether a TCP connection can be opened. It never rejects. */
-export type ConnectionProbe = (server: Endpoint) => Promise<boolean>;
+/** Returns whether this machine reaches a server. It never rejects. */
+export type ConnectionProbe = (server: BackendServer) => Promise<boolean>;
 
 interface Probe {
   /** When the next attempt is due, in boot-clock ms. Infinity while an attempt is running. */

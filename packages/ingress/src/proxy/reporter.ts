@@ -48,7 +48,7 @@ export class ProxyReporter {
   }
 
   async #write(): Promise<void> {
-    const { registry, log } = this.#parts;
+    const { registry, log, mtuOf } = this.#parts;
     const { unit, running, stored, problem, unreachable, probedRevision } = this.#state;
     const servers = this.#due;
     this.#due = null;
@@ -64,9 +64,12 @@ export class ProxyReporter {
       untestedVersion: isPostReuseTested(running?.version) ? undefined : running?.version,
       ...(failingRoutes.length > 0 && { failingRoutes }),
       ...(unreachable.length > 0 && {
-        unreachable: unreachable
-          .slice(0, maxUnreachable)
-          .map((each) => ({ unit: each.unit, machine: each.machine, port: each.port })),
+        unreachable: unreachable.slice(0, maxUnreachable).map(({ unit: name, machine, port }) => ({
+          unit: name,
+          machine,
+          port,
+          mtu: mtuOf?.(machine),
+        })),
       }),
     };
     const isStopped = running === null && unit?.isLaunched === false && !unit.hasProcesses;

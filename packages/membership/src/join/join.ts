@@ -3,10 +3,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { ApiError } from '@muster/client/api-error';
 import { UnreachableError } from '@muster/client/endpoint';
 import { joinCluster, urlOfAddress, WrongClusterError } from '@muster/client/join-cluster';
+import { echoOverTcp, measurePathMtu } from '@muster/client/path-mtu';
 import type { JoinRequest } from '@muster/core/interfaces/setup';
 import { isMachineRole } from '@muster/core/model/access';
 import { recordVersion } from '@muster/core/model/releases';
 import { InvalidInputError, messageOf } from '@muster/core/runtime/errors';
+import { dropsLargePackets, mtuRemedy } from '@muster/core/status/packet-size';
 import { isEtcdLocation, ports } from '@muster/host/config/membership';
 import type { Membership } from '@muster/host/config/membership';
 import { sourceAddressFor, isOwnAddress } from '@muster/host/config/own-address';
@@ -59,9 +61,10 @@ interface Outcome {
 export async function join(setup: Setup, request: JoinRequest): Promise<void> {
   const { facts, say } = setup;
   const { token, waitMs } = request;
-  const { membership, when } = await retrying(setup, waitMs, () =>
-    token === null ? byCertificate(setup, request) : byToken(setup, { ...request, token }),
-  );
+  const { membership, when } = await retrying(setup, waitMs, async () => {
+    await refuseSmallMtu(setup, request.servers);
+    return token === null ? byCertificate(setup, request) : byToken(setup, { ...request, token });
+  });
   await startMusterd(setup, membership);
   const { role, etcd, servers } = membership;
   const address = membership.address ?? (await addressTowardsAny(servers));
@@ -77,6 +80,19 @@ export async function join(setup: Setup, request: JoinRequest): Promise<void> {
         : 'To make this machine a worker, run musterctl leave first.';
     say(`The token was not used. ${other}`);
   }
+}
+
+/** Refuses a path that drops full-size packets, on which TLS and etcd would hang. */
+async function refuseSmallMtu({ clock }: Setup, servers: readonly string[]): Promise<void> {
+  const checks = servers.map(urlOfAddress).map(async (url) => {
+    const host = certificateHostOfUrl(url);
+    const found = await lookup(host).catch(() => null);
+    if (found === null) return;
+    const mtu = await measurePathMtu(echoOverTcp(found.address, Number(new URL(url).port)), clock);
+    if (typeof mtu !== 'number') return;
+    throw new SetupError(`the network to ${host} ${dropsLargePackets(mtu)}. ${mtuRemedy(mtu)}`);
+  });
+  await Promise.all(checks);
 }
 
 async function byCertificate(setup: Setup, request: JoinRequest): Promise<Outcome> {

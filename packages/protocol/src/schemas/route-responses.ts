@@ -89,8 +89,8 @@ const proxy = namedObject('Proxy', {
     message: Type.String(),
   }),
   unreachable: optionalList(
-    Type.Object({ unit: Type.String(), machine, port: uint() }),
-    'Instances that are up, but to which this machine cannot connect.',
+    Type.Object({ unit: Type.String(), machine, port: uint(), mtu: Type.Optional(uint()) }),
+    'Instances that are up, but which this machine does not reach. With `mtu`, the network drops full-size packets, and those of this size pass.',
   ),
   unprobed: optionalStringList(
     'Instances that are up, and to which this machine has yet to test the connection.',

@@ -54,7 +54,12 @@ export const { parse: parseProxyReport } = namedCodec<ProxyReport, 'machine'>('m
   untestedVersion: field.optional(field.text),
   failingRoutes: field.optional(field.texts),
   unreachable: field.optional(
-    field.objects({ unit: field.text, machine: field.text, port: field.count }),
+    field.objects({
+      unit: field.text,
+      machine: field.text,
+      port: field.count,
+      mtu: field.optional(field.count),
+    }),
   ),
 });
 

@@ -75,7 +75,7 @@ test('after a boot without a majority, status fails, and servers names the way o
   expect(await musterctl('servers')).toMatchObject({
     status: 0,
     out: expect.stringMatching(
-      /1 answers, etcd has no majority\.\nBring back .*\n.* loses .*musterctl recover\n$/,
+      /1 answers, etcd has no majority\.\nBring back .*\n.* large packets.*\n.* loses .*musterctl recover\n$/,
     ),
   });
 });

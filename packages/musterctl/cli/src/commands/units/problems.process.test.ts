@@ -28,6 +28,7 @@ test('status names a crash loop and a sticky unit without its machine, with what
     '    db.service is down, because the machine dub-01 is unreachable',
     '      It has the data of db.service.',
     '      Start dub-01, or repair its network. That loses nothing.',
+    expect.stringContaining('the network may drop large packets'),
     expect.stringMatching(
       /^ +There is no backup of db.service.* musterctl move --without-data UNIT MACHINE$/,
     ),
