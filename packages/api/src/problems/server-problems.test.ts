@@ -184,7 +184,9 @@ test('the data of a dead server are restored before it is forgotten', async () =
   ]);
   store.put('/muster/leader', JSON.stringify({ machine: here, apiUrl: null, recordVersion }));
   await api.request('PUT', '/v1/credentials/shop-backup.env', { body: { value: btoa('A=b') } });
-  expect((await shown())[0]?.remedy).toMatch(/^Start .*\n.* loses .*data restore db.service$/);
+  expect((await shown())[0]?.remedy).toMatch(
+    /^Start .*\n.* large packets.*\n.* loses .*data restore db.service$/,
+  );
 });
 
 describe('during a restore of the data of a dead server', () => {
