@@ -3,7 +3,7 @@ export function dropsLargePackets(mtu: number): string {
   return `drops full-size packets, while those of ${mtu} bytes pass`;
 }
 
-/** The tunnel needs no change, because the kernel splits its packets to fit the real interface. */
+/** The tunnel needs no change, because musterd fits it to the real interface. */
 export function mtuRemedy(mtu: number): string {
   return `Lower the MTU of the network interface (not muster0) on both machines, and keep it in their network configuration: ip link set INTERFACE mtu ${mtu}`;
 }

@@ -66,15 +66,25 @@ print_wireguard_config() {
   done
 }
 
+# WireGuard's default of 1420 makes large responses hang in networks with a smaller MTU. wireguard-go
+# loses packets that do not fit the real interface with their 60 bytes of headers. IPv6 needs 1280.
+print_mtu() {
+  local interface real=1500
+  read -r _ interface _ < <(ip -o -4 address show to "$own" 2>/dev/null) || true
+  { read -r real <"/sys/class/net/$interface/mtu"; } 2>/dev/null || true
+  echo $((real < 1340 ? real - 60 : 1280))
+}
+
 configure_device() {
+  local mtu
   has_device || create_device
   # /proc/sys is read-only in some containers. If this setting matters there, the probe fails.
   { echo 2 >"/proc/sys/net/ipv4/conf/$device/rp_filter"; } 2>/dev/null || true
   wg syncconf "$device" <(print_wireguard_config)
   # Even a loose rp_filter drops the packets of an interface without an address.
   ip address replace 127.74.53.1/32 dev "$device" scope host
-  # WireGuard's default of 1420 makes large responses hang in networks with a smaller MTU.
-  ip link set "$device" mtu 1280 up
+  mtu=$(print_mtu)
+  ip link set "$device" mtu "$mtu" up
 }
 
 # Prints the routing rules that decide which packets take the tunnel, each with its priority first.
@@ -296,7 +306,10 @@ apply() {
 }
 
 describe() {
-  local family field
+  local family field file mtu
+  for file in /sys/class/net/*/mtu; do
+    if read -r mtu <"$file" && ((mtu < 1340)); then echo "$file $mtu"; fi
+  done
   for family in -4 -6; do
     ip "$family" rule || true
     list_routes "$family" "$peer_table"
