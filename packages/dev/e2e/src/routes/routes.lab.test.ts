@@ -117,6 +117,21 @@ test('no request fails in a deploy, or when an ingress machine reboots with its 
   expectNoFailure(await site.reboot([2]));
 });
 
+test('status and join name the MTU of a path that drops large packets', async () => {
+  const { address } = shop.cluster.at(3);
+  const drop = `table inet mtu { chain i { type filter hook input priority 0; ip saddr ${address} meta length > 1400 drop; }; }`;
+  // A new musterd probes at once.
+  await lab.sh(2, `nft '${drop}'; systemctl restart musterd`);
+  const status = async () => (await lab.try(1, 'musterctl status')).stdout;
+  await untilText(status, /drops full-size packets[^]* mtu 1400/);
+  expect(await lab.try(2, `musterctl join ${address}`)).toMatchObject({
+    status: 1,
+    stderr: expect.stringMatching(/drops full-size packets.* mtu 1400/),
+  });
+  await lab.sh(2, 'nft delete table inet mtu');
+  await untilText(async () => `${(await status()).includes('full-size')}`, 'false');
+});
+
 test('a power cut fails no request that is sent after it [nightly]', async () => {
   const copies = await shop.cluster.running([1, 2, 3].map((i) => `web@${i}.service`));
   expect(copies.map(({ machine }) => machine)).toContain(3);
