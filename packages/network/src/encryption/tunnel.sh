@@ -69,9 +69,8 @@ print_wireguard_config() {
 # WireGuard's default of 1420 makes large responses hang in networks with a smaller MTU. wireguard-go
 # loses packets that do not fit the real interface with their 60 bytes of headers. IPv6 needs 1280.
 print_mtu() {
-  local interface real=1500
-  read -r _ interface _ < <(ip -o -4 address show to "$own" 2>/dev/null) || true
-  { read -r real <"/sys/class/net/$interface/mtu"; } 2>/dev/null || true
+  local real
+  read -r _ _ _ _ real _ < <(ip -4 address show to "$own" 2>/dev/null) || real=1500
   echo $((real < 1340 ? real - 60 : 1280))
 }
 
@@ -306,10 +305,10 @@ apply() {
 }
 
 describe() {
-  local family field file mtu
-  for file in /sys/class/net/*/mtu; do
-    if read -r mtu <"$file" && ((mtu < 1340)); then echo "$file $mtu"; fi
-  done
+  local family field name mtu
+  while read -r _ name _ _ mtu _; do
+    if ((mtu < 1340)); then echo "$name mtu $mtu"; fi
+  done < <(ip -o link)
   for family in -4 -6; do
     ip "$family" rule || true
     list_routes "$family" "$peer_table"
