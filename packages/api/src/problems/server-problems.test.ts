@@ -1,4 +1,4 @@
-import { packetSizeHint } from '@muster/core/status/packet-size';
+import { packetSizeHint } from '@muster/core/text/packet-size';
 import { findDownServers } from '@muster/control/problems/server-problems';
 import type { DataOperation } from '@muster/core/model/data-operation';
 import { recordVersion } from '@muster/core/model/releases';

@@ -3,7 +3,7 @@ import { unitsTiedTo } from '@muster/core/data/directories';
 import { emptyStartCommand, hasOrGetsPin, unitsBoundToData } from '@muster/core/data/kept-data';
 import { advisedSteps, wayBackLine, wayBackOf } from '@muster/core/data/way-back';
 import { machineNeededBy } from '@muster/core/model/data-operation';
-import { packetSizeHint } from '@muster/core/status/packet-size';
+import { packetSizeHint } from '@muster/core/text/packet-size';
 import { shortList } from '@muster/core/text/first-few';
 import { adviceDuringOperation } from './data-operation-problems.ts';
 import { certificateExpiredOn, rejoinAdvice } from './expiry-problems.ts';

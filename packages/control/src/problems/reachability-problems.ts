@@ -1,5 +1,5 @@
 import type { ProblemFinding } from '@muster/core/status/finding';
-import { packetSizeHint } from '@muster/core/status/packet-size';
+import { packetSizeHint } from '@muster/core/text/packet-size';
 import type { ProblemFinder } from './finder.ts';
 
 /** Finds the machines that keep their lease, although the leader no longer reaches their API. */

@@ -4,7 +4,7 @@ import { routeKey } from '@muster/core/routes/backends';
 import { groupBy } from '@muster/core/runtime/group-by';
 import type { CertificateStatus } from '@muster/core/status/certificate-status';
 import type { ProblemFinding } from '@muster/core/status/finding';
-import { mtuRemedy } from '@muster/core/status/packet-size';
+import { mtuRemedy } from '@muster/core/text/packet-size';
 import { describeUnreachablePorts, smallestMtu } from '@muster/core/status/proxy-status';
 import { routesStatus } from '@muster/core/status/route-status';
 import type { RoutesStatus, RouteStatus } from '@muster/core/status/route-status';

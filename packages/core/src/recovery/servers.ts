@@ -1,4 +1,4 @@
-import { packetSizeHint } from '../status/packet-size.ts';
+import { packetSizeHint } from '../text/packet-size.ts';
 import type { ServerHealth } from './server-health.ts';
 
 /** The servers, their health reports and etcd's members, as one musterd has just observed them. */

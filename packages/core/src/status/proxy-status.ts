@@ -3,7 +3,7 @@ import type { Address } from '../model/address.ts';
 import type { ProxyReport, UnconnectableCopy } from '../model/route.ts';
 import { shortList } from '../text/first-few.ts';
 import { isServing } from './condition.ts';
-import { dropsLargePackets } from './packet-size.ts';
+import { dropsLargePackets } from '../text/packet-size.ts';
 
 /**
  * The states of an ingress machine's proxy:

@@ -8,7 +8,7 @@ import type { JoinRequest } from '@muster/core/interfaces/setup';
 import { isMachineRole } from '@muster/core/model/access';
 import { recordVersion } from '@muster/core/model/releases';
 import { InvalidInputError, messageOf } from '@muster/core/runtime/errors';
-import { dropsLargePackets, mtuRemedy } from '@muster/core/status/packet-size';
+import { dropsLargePackets, mtuRemedy } from '@muster/core/text/packet-size';
 import { isEtcdLocation, ports } from '@muster/host/config/membership';
 import type { Membership } from '@muster/host/config/membership';
 import { sourceAddressFor, isOwnAddress } from '@muster/host/config/own-address';
