@@ -18,7 +18,7 @@ const lab = new Lab(testLabName('ipv6'));
 const test = sequenceIn(lab);
 const mirror = mkdtempSync('/var/tmp/muster-ipv6-');
 const python = 'flask fastapi uvicorn gunicorn django whitenoise'.replace(/\w+/g, 'python3-$&');
-const debs = `--no-install-recommends caddy curl php-fpm ${python}`;
+const debs = `--no-install-recommends caddy curl libjs-jquery php-fpm ${python}`;
 
 const sh = (commands: string): Promise<string> => lab.sh(1, `set -e; cd /root; ${commands}`);
 
