@@ -6,6 +6,7 @@ import type { Registry } from '@muster/registry/registry';
 import { CertificateController } from './certificates/certificate-controller.ts';
 import { createCertificateIssuers } from './certificates/create-issuers.ts';
 import { LocalHaproxy } from './proxy/local-haproxy.ts';
+import { answersOverTcp } from './proxy/lost-machines.ts';
 import { PacketSizeProber } from './proxy/packet-size.ts';
 import { ProxyController } from './proxy/proxy-controller.ts';
 import { connectOverTcp } from './proxy/reachability.ts';
@@ -27,6 +28,7 @@ export function createProxyController(
     fetch,
     connect: async (server) => (await connectOverTcp(server)) && packets.passes(server),
     mtuOf: (machine) => packets.mtuOf(machine),
+    answers: answersOverTcp,
     clock,
     log: log.child({ component: 'proxy' }),
   });

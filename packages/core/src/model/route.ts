@@ -42,6 +42,8 @@ export interface RoutePath extends RouteAccessRules {
   readonly hasReuse?: true | undefined;
   /** `RouteReuse=all`, which also sets `hasReuse`. All serving copies need this one too. */
   readonly hasPostReuse?: true | undefined;
+  /** An explicit `RouteReuse=no`: not even a power cut makes the proxy repeat a GET. */
+  readonly isNeverRepeated?: true | undefined;
 }
 
 /** One line `Route=` of a unit. */

@@ -56,8 +56,8 @@ export function applyRouteOptions(
   };
   const span = timeSpanOptionReader((option) => lastFleetLine(file, option), problems);
   const timeoutMs = span('RouteTimeoutSec', 1000);
-  const reuse = lastFleetLine(file, 'RouteReuse') ?? 'no';
-  const hasReuse = reuse === 'all' || parseSystemdBoolean(reuse);
+  const reuse = lastFleetLine(file, 'RouteReuse');
+  const hasReuse = reuse === 'all' || parseSystemdBoolean(reuse ?? 'no');
   if (hasReuse === null) problems.push(`RouteReuse=${reuse} is not known: write yes, no or all`);
   const only = lastFleetLine(file, 'RouteOnly') ?? 'no';
   const isRouteOnly = parseSystemdBoolean(only);
@@ -68,6 +68,7 @@ export function applyRouteOptions(
     ...(timeoutMs !== null && { timeoutMs: Math.ceil(timeoutMs) }),
     ...(hasReuse === true && { hasReuse }),
     ...(reuse === 'all' && { hasPostReuse: true as const }),
+    ...(reuse !== null && hasReuse === false && { isNeverRepeated: true as const }),
     ...(isRouteOnly === true && { isRouteOnly }),
   };
   const all = [...routes, ...readRedirects(routes, source, problems)];

@@ -1,6 +1,7 @@
 import { formatReuseServerCommand } from './reuse.ts';
 import type { ReuseSlot, SlotCommand } from './reuse.ts';
 import {
+  addressOfServerName,
   backendServerName,
   backupServerNames,
   dummyServerName,
@@ -19,6 +20,8 @@ export interface HaproxyRuntimeState {
   readonly version?: string | undefined;
   /** Whether the readiness endpoint responds with 503, because the proxy is about to stop. */
   readonly isLeaving: boolean;
+  /** Whether it responds with 503, because the proxy reaches neither etcd nor an instance. */
+  readonly isCutOff?: boolean;
   /** Maps backend and server name to whether it is enabled. Omits servers added by directives. */
   readonly backends: ReadonlyMap<string, ReadonlyMap<string, boolean>>;
   /** Maps each backend to the `IP:PORT` of its backup server. */
@@ -45,6 +48,7 @@ export type HaproxyCommand =
       readonly to: Endpoint;
     }
   | SlotCommand
+  | { readonly type: 'cut-off'; readonly isCutOff: boolean }
   | { readonly type: 'leave' }
   | { readonly type: 'stay' };
 
@@ -89,6 +93,9 @@ export function commandsToSyncServers(
 export function formatHaproxyCommand(command: HaproxyCommand): string {
   if (command.type === 'leave') return 'add acl #1 yes';
   if (command.type === 'stay') return 'del acl #1 yes';
+  // HAProxy 2.6 counts `set var` as experimental.
+  if (command.type === 'cut-off')
+    return `experimental-mode on;set var proc.cut_off bool(${command.isCutOff})`;
   if (command.type === 'slot') return formatReuseServerCommand(command);
   if (command.type === 'point-backup') {
     const { backend, to } = command;
@@ -105,7 +112,7 @@ export function formatHaproxyCommand(command: HaproxyCommand): string {
 }
 
 /** Queries HAProxy's state. The hash comes last, so a response that contains it is complete. */
-export const haproxyStateQuery = 'show servers state;show acl #1;show info';
+export const haproxyStateQuery = 'show servers state;show acl #1;get var proc.cut_off;show info';
 
 /** Parses the response to `haproxyStateQuery`. Null if truncated or from a foreign HAProxy. */
 export function parseHaproxyState(answer: string): HaproxyRuntimeState | null {
@@ -132,5 +139,39 @@ export function parseHaproxyState(answer: string): HaproxyRuntimeState | null {
   }
   const version = /^Version: (\S+)/m.exec(answer)?.[1];
   const isLeaving = /^0x[\da-f]+ yes$/m.test(answer);
-  return { hash, version, isLeaving, backends, backupAddresses, slots };
+  const isCutOff = /^proc\.cut_off: .*<1>$/m.test(answer);
+  return { hash, version, isLeaving, isCutOff, backends, backupAddresses, slots };
+}
+
+/** Says which sessions have to end. */
+export interface SessionSelection {
+  readonly servers: readonly Endpoint[];
+  /** Unless this is set, a server keeps its sessions while one comes directly from a client. */
+  readonly includesDirect: boolean;
+}
+
+/**
+ * Returns the commands that end these sessions in one worker.
+ * @param answer - the worker's response to `show sess`
+ * @param isOld - whether a reload has replaced the worker, which then refuses commands for servers
+ */
+export function commandsToEndSessions(
+  answer: string,
+  { servers, includesDirect }: SessionSelection,
+  isOld: boolean,
+): string[] {
+  const addresses = new Set(servers.map(backendServerName));
+  const rows = answer.matchAll(/^(0x\w+): proto=(\S+) .* be=((?:host|path):\S+) srv=(\S+) /gm);
+  const sessions = [...rows]
+    .filter(([, , , , server = '']) => addresses.has(addressOfServerName(server)))
+    .map(([, id, protocol = '', backend, server]) => ({
+      id,
+      server: `${backend}/${server}`,
+      isRelayed: protocol.startsWith('unix'),
+    }));
+  return [...Map.groupBy(sessions, ({ server }) => server)]
+    .filter(([, own]) => includesDirect || own.every(({ isRelayed }) => isRelayed))
+    .flatMap(([server, own]) =>
+      isOld ? own.map(({ id }) => `shutdown session ${id}`) : `shutdown sessions server ${server}`,
+    );
 }

@@ -20,6 +20,12 @@ import {
   postRequestBackendLines,
 } from './post-reuse.ts';
 import {
+  firstAttemptLines,
+  firstAttemptSocket,
+  repeatBackendLines,
+  repeatRoutingLines,
+} from './repeat.ts';
+import {
   hasReuseBackend,
   noReuseAclLines,
   postBackendOf,
@@ -76,6 +82,8 @@ export interface StaticProxyConfig {
   readonly keptFromWildcards?: readonly string[];
   readonly trustedProxies?: TrustedProxies | undefined;
   readonly thumbprint: string | null;
+  /** Set once the cluster is upgraded. A leader of 0.7.0 does not store `isNeverRepeated`. */
+  readonly repeatsGets?: true;
   /** True while a new proxy has not yet loaded all its credentials. It then reports "not ready". */
   readonly isPartial: boolean;
 }
@@ -210,13 +218,15 @@ export function renderHaproxyConfig(
       ...binds(structure, site),
       ...trustedConnectionLines(structure.trustedProxies),
       ...ownPaths(structure),
-      'acl relayed so_name newest',
+      `acl relayed so_name newest ${firstAttemptSocket}`,
+      ...firstAttemptLines(),
       ...closeAfterRefusedUpload,
       ...(structure.trustedProxies ? forwardedHeaderLines() : []),
-      ...routing(hosts, own, structure.keptFromWildcards),
+      ...routing(hosts, own, structure),
     ]),
     relay('newest', site),
     relay('newest-grpc', site, h2cServerOptions),
+    section('backend repeat', repeatBackendLines(site.runtime)),
     // An old worker still needs this after the last route has lost `RouteReuse=all`.
     section('frontend dropped-posts', droppedPostLines(site.runtime)),
     ...passwords.map(userList),
@@ -320,7 +330,9 @@ function binds(structure: StaticProxyConfig, site: ProxyMachineSettings): Line[]
     bind(site.httpPort),
     text !== '' &&
       `${bind(site.httpsPort)} ssl crt-list '${site.certificates}/${file}' strict-sni alpn h2,http/1.1`,
-    `bind '${site.runtime}/newest.sock' mode 600 accept-proxy name newest`,
+    ...['newest', firstAttemptSocket].map(
+      (name) => `bind '${site.runtime}/${name}.sock' mode 600 accept-proxy name ${name}`,
+    ),
   ];
 }
 
@@ -328,7 +340,7 @@ function ownPaths({ thumbprint, isPartial }: StaticProxyConfig): Line[] {
   return [
     'acl leaving str(yes) -u 1 -m str',
     'monitor-uri /.well-known/muster/ready',
-    `monitor fail if ${isPartial ? 'TRUE' : 'leaving'}`,
+    `monitor fail if ${isPartial ? 'TRUE' : 'leaving || { var(proc.cut_off) -m bool }'}`,
     // Clients give up their kept connections while the proxy still accepts new ones.
     'http-after-response set-header connection close if leaving !{ status 101 }',
     'acl alive path /.well-known/muster/alive',
@@ -368,8 +380,8 @@ function relayOfPosts(
   // A relayed request needs a second connection, so relay only while half of them are free.
   const hasRoom = `{ fe_conn lt ${Math.floor(connectionLimit(directives) / 2)} }`;
   return [
-    '.if version_before(3.0)',
     ...direct,
+    '.if version_before(3.0)',
     ...challenged,
     '.endif',
     ...reuse,
@@ -382,10 +394,9 @@ function relayOfPosts(
 function routing(
   hosts: readonly ProxyVirtualHost[],
   directives: ReadonlyMap<string, string>,
-  keptFromWildcards: StaticProxyConfig['keptFromWildcards'],
+  { keptFromWildcards, repeatsGets }: StaticProxyConfig,
 ): Line[] {
   const limit = connectionLimit(directives);
-  const hasReuse = hosts.some(({ paths }) => paths.some((route) => route.hasReuse));
   return [
     "acl grpc req.fhdr(content-type) -m reg '^application/grpc($|[+;])'",
     'http-request del-header x-forwarded- -m beg unless relayed',
@@ -405,7 +416,7 @@ function routing(
     // After a reload, the old HAProxy process relays to the new one, as its servers are frozen.
     'use_backend newest-grpc if { stopping } !leaving grpc',
     'use_backend newest if { stopping } !leaving',
-    ...(hasReuse ? noReuseAclLines(limit) : []),
+    ...noReuseAclLines(limit),
     ...hosts.flatMap(({ host, paths }) =>
       paths.flatMap((route) => {
         const { path } = route;
@@ -414,6 +425,7 @@ function routing(
         const reuses = hasReuseBackend(route, directives.get(host));
         return [
           ...(reuses ? reuseRoutingLines(name, matches, limit) : []),
+          ...(repeatsGets ? repeatRoutingLines(route, name, matches, limit) : []),
           path !== '/' && `use_backend ${name} if ${matches}`,
         ];
       }),

@@ -99,13 +99,13 @@ export function reuseServerLines(main: string, id: string, runtime: string): str
 /** The slots have no weight: `use-server` takes them in turn, and the retry goes to other servers. */
 export function slotLines(main: string, id: string, purgeDelay: string): string[] {
   const turn = `proc.turn_${id}`;
-  const options = `weight 0 disabled pool-purge-delay ${purgeDelay} tcp-ut 5s ${connectionCheckOptions}`;
+  const options = `weight 0 disabled pool-purge-delay ${purgeDelay} tcp-ut 7s ${connectionCheckOptions}`;
   return [
     'option http-keep-alive',
     'http-reuse always',
     'retry-on conn-failure empty-response',
     'retries 1',
-    // `tcp-ut` also ends the keepalive probes, so three of them have to fit into that time.
+    // `tcp-ut` also ends the keepalive probes, so it has to cover 2 s without one and a gap of 3 s.
     'srvtcpka-idle 2s',
     'srvtcpka-intvl 1s',
     `http-request set-var(txn.count) nbsrv(${main})`,

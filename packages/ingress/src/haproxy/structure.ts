@@ -17,12 +17,13 @@ export interface ProxyConfigInputs {
   readonly routes: RecordCacheSnapshot<RouteHost>;
   readonly credentials: RecordCacheSnapshot<Credential>;
   readonly acme: RecordCacheSnapshot<AcmeAccount>;
+  readonly isUpgraded: boolean;
 }
 
 /** The desired proxy configuration, before its credentials are fetched and validated. */
 export interface DesiredProxyConfig extends Pick<
   StaticProxyConfig,
-  'directives' | 'thumbprint' | 'trustedProxies' | 'keptFromWildcards'
+  'directives' | 'thumbprint' | 'trustedProxies' | 'keptFromWildcards' | 'repeatsGets'
 > {
   /** The credentials of `RouteAuth=`. One that is not set has the revision 0. */
   readonly passwords?: readonly ProxyCredential[];
@@ -39,7 +40,7 @@ export function isDirectiveCredential(name: string): boolean {
  * @param now - in ms since the epoch
  */
 export function desiredProxyConfig(
-  { routes, credentials, acme }: ProxyConfigInputs,
+  { routes, credentials, acme, isUpgraded }: ProxyConfigInputs,
   present: StaticProxyConfig,
   now: number,
 ): DesiredProxyConfig {
@@ -70,7 +71,8 @@ export function desiredProxyConfig(
     revision: credentials.records.get(name)?.modRevision ?? 0,
   }));
   const keptFromWildcards = hostsKeptFromWildcards(routes);
-  return { hosts, directives, thumbprint, passwords, keptFromWildcards };
+  const repeats = isUpgraded && { repeatsGets: true as const };
+  return { hosts, directives, thumbprint, passwords, keptFromWildcards, ...repeats };
 }
 
 /** Returns `ProxyReport.revision` for a proxy that has loaded these records. */
@@ -115,13 +117,14 @@ export function buildStaticProxyConfig(
   const directives = [...values.values()]
     .filter(({ name }) => isDirectiveCredential(name))
     .sort(byName);
-  const { thumbprint, trustedProxies, keptFromWildcards = [] } = wanted;
+  const { thumbprint, trustedProxies, keptFromWildcards = [], repeatsGets } = wanted;
   return {
     hosts,
     directives,
     thumbprint,
     isPartial: present.isPartial,
     ...(passwords.length > 0 && { passwords }),
+    ...(repeatsGets && { repeatsGets }),
     ...(trustedProxies && { trustedProxies }),
     ...(keptFromWildcards.length > 0 && { keptFromWildcards }),
   };

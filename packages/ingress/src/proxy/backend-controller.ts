@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Address } from '@muster/core/model/address';
+import { hasLease } from '@muster/core/model/lease-term';
 import { backendsByRoute, hasValidAddress } from '@muster/core/routes/backends';
 import { messageOf } from '@muster/core/runtime/errors';
 import { ReconcileLoop } from '@muster/core/runtime/reconcile-loop';
@@ -19,6 +20,7 @@ import { isPostReuseTested } from '../haproxy/post-reuse.ts';
 import { commandsToSyncSlots, isPostBackend } from '../haproxy/reuse.ts';
 import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
 import type { BackendServer, BackendTables } from '../haproxy/tables.ts';
+import { LostSessionCloser, serversOfLostMachines } from './lost-machines.ts';
 import type { ProxyDependencies, SharedProxyState } from './proxy-state.ts';
 import { ReachabilityProber } from './reachability.ts';
 import type { ProxyReporter } from './reporter.ts';
@@ -36,7 +38,7 @@ const maxRounds = 6;
 /**
  * Keeps the backend servers in the file and in HAProxy in line with the address records, and
  * reports the ports in use. It never waits for a fetch, check or reload. Without etcd it changes
- * nothing.
+ * no server.
  */
 export class BackendController {
   readonly loop: ReconcileLoop;
@@ -44,6 +46,9 @@ export class BackendController {
   readonly #state: SharedProxyState;
   readonly #reporter: ProxyReporter;
   readonly #reachability: ReachabilityProber | undefined;
+  readonly #lostSessions: LostSessionCloser;
+  /** Whether the proxy reaches neither etcd nor an instance. Undefined until probes have shown it. */
+  #isCutOff: boolean | undefined;
   /** The desired tables. They are newer than the file while the file cannot be written. */
   #tables: BackendTables;
   /** The servers whose ports are reported to etcd as in use, by `keyOf`. */
@@ -65,6 +70,7 @@ export class BackendController {
     this.#reporter = reporter;
     this.#reachability =
       parts.connect && new ReachabilityProber(parts.clock, parts.connect, () => this.loop.kick());
+    this.#lostSessions = new LostSessionCloser(parts);
     this.#tables = state.stored.tables;
     this.#listed = serversIn(this.#tables);
     for (const server of state.stored.draining) this.#listed.set(keyOf(server), server);
@@ -110,17 +116,21 @@ export class BackendController {
     const hasNew = used.keys().some((key) => !this.#listed.has(key));
     for (const [key, server] of used) this.#listed.set(key, server);
     if (hasNew) await this.list(signal);
-    const save = (): Promise<void> => {
-      const draining = [...this.#listed].flatMap(([key, server]) => (used.has(key) ? [] : server));
-      return this.#state.save({ tables: this.#tables, draining });
-    };
+    const draining = (): BackendServer[] =>
+      [...this.#listed].flatMap(([key, server]) => (used.has(key) ? [] : server));
+    const save = (): Promise<void> =>
+      this.#state.save({ tables: this.#tables, draining: draining() });
     // Go on if the file cannot be written, so that new copies get requests despite a full disk.
     await save().catch(note);
     const wasReloading = this.#state.stored.trial !== null;
     await this.#command().catch(note);
     await this.#release(used, wasReloading).then(save).catch(note);
     this.#state.setProblem('tables', problems[0] ?? null);
-    this.#probe(used, typeof records === 'string' ? null : records.addresses.records);
+    const addresses = typeof records === 'string' ? null : records.addresses.records;
+    this.#probe(used, addresses);
+    this.#judgeCutOff([...used.values()]);
+    const lost = addresses === null ? [] : serversOfLostMachines(draining(), addresses.values());
+    this.#lostSessions.look(lost, signal);
     this.#reporter.publish([...this.#listed.values()]);
     this.loop.setResync(problems.length > 0 ? troubleMs : this.#pauseMs(used.size));
   }
@@ -144,6 +154,20 @@ export class BackendController {
         oldestPending = Math.min(oldestPending, address.modRevision);
     }
     this.#state.probedRevision = Math.min(newest, oldestPending - 1);
+  }
+
+  #judgeCutOff(servers: readonly BackendServer[]): void {
+    const { registry, clock } = this.#parts;
+    const prober = this.#reachability;
+    if (prober === undefined) return;
+    const hasEtcd = hasLease(registry.agent.lease(), clock.monotonic());
+    if (!hasEtcd) prober.hurry();
+    const { unreachable } = this.#state;
+    const reached = servers.filter((each) => prober.hasProbed(each)).length - unreachable.length;
+    const isReady = hasEtcd || servers.length === 0 || reached > 0;
+    if (!isReady && unreachable.length < servers.length) return;
+    if (!isReady !== (this.#isCutOff ?? false)) this.loop.kick();
+    this.#isCutOff = !isReady;
   }
 
   #pauseMs(used: number): number {
@@ -211,6 +235,8 @@ export class BackendController {
     const commands = commandsToSyncServers(this.#tables, running, custom);
     const isLeaving = this.#state.unit?.isLeaving ?? running.isLeaving;
     if (isLeaving !== running.isLeaving) commands.push({ type: isLeaving ? 'leave' : 'stay' });
+    const isCutOff = this.#isCutOff ?? running.isCutOff ?? false;
+    if (isCutOff !== (running.isCutOff ?? false)) commands.push({ type: 'cut-off', isCutOff });
     const connected = new Set([...this.#listed.values()].map(backendServerName));
     const slots = [...(running.slots ?? [])].flatMap(([backend, own]) => {
       const isUsable = !isPostBackend(backend) || isPostReuseTested(running.version);

@@ -1,5 +1,5 @@
 import type { Revision } from '@muster/core/model/unit';
-import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
+import type { HaproxyCommand, HaproxyRuntimeState, SessionSelection } from '../haproxy/commands.ts';
 import type { WorkerCounters } from '../haproxy/counters.ts';
 import type { BackendServer, BackendTables } from '../haproxy/tables.ts';
 import type { StaticProxyConfig } from '../haproxy/config-file.ts';
@@ -46,6 +46,8 @@ export interface HaproxyDriver {
   send(commands: readonly HaproxyCommand[]): Promise<void>;
   /** Returns each address, as `IP:PORT`, to which any HAProxy worker has a connection. */
   connections(): Promise<ReadonlySet<string>>;
+  /** Ends these requests and tunnels in all workers, and returns whether there were any. */
+  endSessions?(selection: SessionSelection): Promise<boolean>;
   /** Reads the counters of the newest worker, and of those that `reload` has replaced. */
   counters?(): Promise<WorkerCounters[]>;
 }

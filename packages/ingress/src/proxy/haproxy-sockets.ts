@@ -2,8 +2,13 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import type { Clock } from '@muster/core/runtime/clock';
 import { errorCodeOrText } from '@muster/core/runtime/errors';
-import { formatHaproxyCommand, haproxyStateQuery, parseHaproxyState } from '../haproxy/commands.ts';
-import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
+import {
+  commandsToEndSessions,
+  formatHaproxyCommand,
+  haproxyStateQuery,
+  parseHaproxyState,
+} from '../haproxy/commands.ts';
+import type { HaproxyCommand, HaproxyRuntimeState, SessionSelection } from '../haproxy/commands.ts';
 import { countersQuery, parseCounters } from '../haproxy/counters.ts';
 import type { WorkerCounters } from '../haproxy/counters.ts';
 import { firstHaproxyAlert } from './haproxy-check.ts';
@@ -35,6 +40,24 @@ export async function sendHaproxyCommands(
     lines.push(fits ? `${lines.pop()};${command}` : command);
   }
   for (const line of lines) await ask(join(runtime, 'admin.sock'), line);
+}
+
+/** Ends these sessions in all workers, and returns whether there were any. */
+export async function endHaproxySessions(
+  runtime: string,
+  selection: SessionSelection,
+): Promise<boolean> {
+  const askMaster = async (line: string): Promise<string> =>
+    (await ask(join(runtime, 'master.sock'), line)) ?? '';
+  const workers = [...(await askMaster('show proc')).matchAll(/^(\d+) +worker/gm)];
+  let hasEnded = false;
+  for (const [index, [, pid]] of workers.entries()) {
+    const sessions = await askMaster(`@!${pid} show sess`);
+    const commands = commandsToEndSessions(sessions, selection, index > 0);
+    for (const command of commands) await askMaster(`@!${pid} ${command}`);
+    hasEnded ||= commands.length > 0;
+  }
+  return hasEnded;
 }
 
 /**

@@ -8,7 +8,7 @@ import type { Config } from '@muster/host/config/config-model';
 import { readFileIfPresent, writeFileAtomically } from '@muster/host/state-files/atomic-file';
 import { certificateFileName, renderHaproxyConfig, renderCrtList } from '../haproxy/config-file.ts';
 import { credentialsInProxyConfig } from '../haproxy/structure.ts';
-import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
+import type { HaproxyCommand, HaproxyRuntimeState, SessionSelection } from '../haproxy/commands.ts';
 import type { ProxyMachineSettings, StaticProxyConfig } from '../haproxy/config-file.ts';
 import type { WorkerCounters } from '../haproxy/counters.ts';
 import type { BackendTables } from '../haproxy/tables.ts';
@@ -22,6 +22,7 @@ import {
 } from './haproxy-check.ts';
 import type { HaproxyUidGid } from './haproxy-check.ts';
 import {
+  endHaproxySessions,
   holdHaproxyWorker,
   inspectHaproxy,
   readHaproxyCounters,
@@ -142,6 +143,10 @@ export class LocalHaproxy implements HaproxyDriver {
 
   async connections(): Promise<ReadonlySet<string>> {
     return remoteAddressesOfUser((await this.#user()).uid);
+  }
+
+  endSessions(selection: SessionSelection): Promise<boolean> {
+    return endHaproxySessions(this.#runtime, selection);
   }
 
   async counters(): Promise<WorkerCounters[]> {

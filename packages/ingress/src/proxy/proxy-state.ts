@@ -20,7 +20,7 @@ import type { ConnectionProbe } from './reachability.ts';
 export interface ProxyDependencies extends ClockAndLog {
   readonly host: HaproxyDriver;
   readonly registry: {
-    readonly agent: Pick<AgentRegistry, 'snapshot' | 'onChange'>;
+    readonly agent: Pick<AgentRegistry, 'snapshot' | 'onChange' | 'lease'>;
     readonly addresses: WatchedRecords<Address>;
     readonly credentials: WatchedRecords<Credential>;
     readonly proxy: Pick<ProxyRegistry, 'routes' | 'acme' | 'publish'>;
@@ -30,6 +30,8 @@ export interface ProxyDependencies extends ClockAndLog {
   readonly connect?: ConnectionProbe;
   /** Returns the MTU that works, if `connect` fails for a machine because of the packet size. */
   readonly mtuOf?: (machine: string) => number | undefined;
+  /** Tests whether a server's machine answers at all. If absent, all machines count as answering. */
+  readonly answers?: ConnectionProbe;
 }
 
 const nothing: PersistedProxyState = {
@@ -109,12 +111,14 @@ export class SharedProxyState {
     (ProxyConfigInputs & { addresses: RecordCacheSnapshot<Address> }) | 'unknown' | 'held' {
     const { agent, addresses, credentials, proxy } = this.#parts.registry;
     try {
-      if (agent.snapshot().isOnHold === true && !this.#stored.structure.isPartial) return 'held';
+      const { isOnHold, isUpgraded = false } = agent.snapshot();
+      if (isOnHold === true && !this.#stored.structure.isPartial) return 'held';
       return {
         addresses: addresses.snapshot(),
         credentials: credentials.snapshot(),
         routes: proxy.routes.snapshot(),
         acme: proxy.acme.snapshot(),
+        isUpgraded,
       };
     } catch (error) {
       if (error instanceof MusterError) return 'unknown';

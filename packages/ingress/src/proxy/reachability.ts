@@ -60,6 +60,13 @@ export class ReachabilityProber {
     });
   }
 
+  /** Brings the next probe of each server forward, so that it is due in a few seconds. */
+  hurry(): void {
+    const latest = this.#clock.monotonic() + failingMs;
+    for (const probe of this.#probes.values())
+      if (probe.dueAt !== Infinity) probe.dueAt = Math.min(probe.dueAt, latest);
+  }
+
   /** Whether the first probe of a server from the last `look` has ended. */
   hasProbed(server: BackendServer): boolean {
     return this.#probes.get(backendServerName(server))?.hasResult === true;

@@ -85,6 +85,9 @@ export class IngressMachine {
   log = '';
   requestLog = '';
   trustedProxies: TrustedProxies | undefined;
+  /** The keeper's probes of these ports get no answer. */
+  readonly silentPorts = new Set<number>();
+  probes = 0;
   /** The keeper's clock is ahead by this time. */
   skippedMs = 0;
   readonly #clock: Clock = {
@@ -278,9 +281,15 @@ export class IngressMachine {
   #startKeeper(): ProxyController {
     const note = (...parts: unknown[]): void => void (this.log += `${JSON.stringify(parts)}\n`);
     const log = { debug: note, info: note, warn: note, error: note };
+    const probe = async ({ port }: { port: number }): Promise<boolean> => {
+      this.probes += 1;
+      return !this.silentPorts.has(port);
+    };
     const keeper = new ProxyController({
       ...this.records.parts,
       host: this.host,
+      connect: probe,
+      answers: probe,
       clock: this.#clock,
       log,
     });

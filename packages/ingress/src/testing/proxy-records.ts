@@ -41,6 +41,8 @@ export class ProxyRecords {
   readonly #values = new Map<string, { value: Buffer; revision: number }>();
   revision = 0;
   isOnHold = false;
+  isUpgraded = true;
+  hasEtcd = true;
   /** Writes and fetches wait for it. */
   stall: Promise<unknown> = Promise.resolve();
   report: Parameters<ProxyRegistry['publish']>[0] = null;
@@ -54,11 +56,13 @@ export class ProxyRecords {
       credentials: this.credentials,
       agent: {
         onChange: () => () => undefined,
+        lease: () => (this.hasEtcd ? { sentAt: 0, ttlMs: Infinity } : null),
         snapshot: () => ({
           revision: 1,
           assignments: [],
           settings: null,
           unreadable: [],
+          ...(this.isUpgraded ? { isUpgraded: true } : {}),
           ...(this.isOnHold ? { isOnHold: true } : {}),
         }),
       },

@@ -18,6 +18,7 @@ export const routePathFields: field.FieldReaderTable<RoutePath> = {
   timeoutMs: field.optional(field.count),
   hasReuse: field.trueOrAbsent,
   hasPostReuse: field.trueOrAbsent,
+  isNeverRepeated: field.trueOrAbsent,
 };
 
 export const { encode: encodeRouteHost, parse: parseRouteHost } = namedCodec<RouteHost, 'host'>(

@@ -153,6 +153,7 @@ function withSettings(
     ...(timeoutMs !== defaultRouteTimeoutMs && { timeoutMs }),
     ...(all.some(({ hasReuse }) => hasReuse) && { hasReuse: true as const }),
     ...(all.some(({ hasPostReuse }) => hasPostReuse) && { hasPostReuse: true as const }),
+    ...(all.some(({ isNeverRepeated }) => isNeverRepeated) && { isNeverRepeated: true as const }),
   };
 }
 
