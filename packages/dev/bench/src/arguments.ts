@@ -21,6 +21,7 @@ const ownCases = [
   'move',
   'names',
   'outage',
+  'power-cut',
   'route-outage',
   'routes',
   'runs',

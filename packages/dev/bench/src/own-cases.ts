@@ -13,6 +13,7 @@ import { linkRows } from './link/link-rows.ts';
 import { lostLeaderRows, lostServerRows } from './lost-server.ts';
 import { moveDataRows } from './move-data.ts';
 import { nameOutageRows, nameRows } from './names.ts';
+import { powerCutRows } from './power-cut.ts';
 import { step } from './progress.ts';
 import type { AddRows } from './row.ts';
 import { runRows } from './runs.ts';
@@ -57,6 +58,7 @@ const measures: Record<OwnCase, (lab: Lab, add: AddRows, options: Arguments) => 
   move: moveDataRows,
   names: nameRows,
   outage: nameOutageRows,
+  'power-cut': (lab, add, { isQuick }) => powerCutRows(lab, add, isQuick ? 2 : 10),
   'route-outage': routeOutageRows,
   routes: (lab, add, { isQuick }) => throughputRows(lab, add, isQuick ? 1 : 3),
   runs: runRows,

@@ -4,12 +4,15 @@ import { slotCapacity } from './reuse.ts';
 /*
  * A GET that is open in a power cut is repeated once. The route's own backend cannot do that: it has
  * 120 retries, and would also repeat a GET that crashes its instance. So the request passes the
- * frontend twice. The outer pass retries if musterd has ended the inner one, or if that responds
- * with 425, as it does when keepalive may have ended its connection. A crash gives 502.
+ * frontend twice. If musterd or keepalive ends the connection to the instance, the inner pass closes
+ * or responds with 425, and the outer pass retries. After a crash, the inner pass responds with 502.
  */
 
 /** The name of the socket for a request's first attempt, and of its listener. */
 export const firstAttemptSocket = 'first';
+
+/** HAProxy 2 responds to an ended session with 502, so this command first tells it from a crash. */
+export const noteLossCommand = 'set var proc.lost_at date';
 
 /** Keepalive ends a connection to a silent machine after 19 s, and the clock counts whole seconds. */
 const keepaliveSeconds = 18;
@@ -21,7 +24,9 @@ export function firstAttemptLines(): string[] {
     `acl first-attempt so_name ${firstAttemptSocket}`,
     'http-request set-var(txn.began) date if first-attempt',
     'http-response set-var(txn.answered) bool(1) if first-attempt',
-    `http-after-response set-status 425 if ${isDropped} { date,sub(txn.began) -m int ge ${keepaliveSeconds} }`,
+    'acl machine-silent date,sub(proc.lost_at) -m int 0:1',
+    `acl machine-silent date,sub(txn.began) -m int ge ${keepaliveSeconds}`,
+    `http-after-response set-status 425 if ${isDropped} machine-silent`,
   ];
 }
 

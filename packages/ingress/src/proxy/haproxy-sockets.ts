@@ -11,6 +11,7 @@ import {
 import type { HaproxyCommand, HaproxyRuntimeState, SessionSelection } from '../haproxy/commands.ts';
 import { countersQuery, parseCounters } from '../haproxy/counters.ts';
 import type { WorkerCounters } from '../haproxy/counters.ts';
+import { noteLossCommand } from '../haproxy/repeat.ts';
 import { firstHaproxyAlert } from './haproxy-check.ts';
 
 const responseTimeoutMs = 5_000;
@@ -54,7 +55,10 @@ export async function endHaproxySessions(
   for (const [index, [, pid]] of workers.entries()) {
     const sessions = await askMaster(`@!${pid} show sess`);
     const commands = commandsToEndSessions(sessions, selection, index > 0);
-    for (const command of commands) await askMaster(`@!${pid} ${command}`);
+    for (const command of commands) {
+      await askMaster(`experimental-mode on;@!${pid} ${noteLossCommand}`);
+      await askMaster(`@!${pid} ${command}`);
+    }
     hasEnded ||= commands.length > 0;
   }
   return hasEnded;

@@ -9,8 +9,8 @@ const probeMs = 1_000;
 /** A gap of 3 s in the network fails at most four probes in a row. */
 const probesForRelayed = 5;
 /**
- * A client whose session is ended gets no response, and a browser then repeats even a POST. After
- * this many probes, keepalive has given a 502 to each request that the machine had acknowledged.
+ * HAProxy 3 ends a session without a response, and a browser then repeats even a POST. After this
+ * many probes, keepalive has given a 502 to each request that the machine had acknowledged.
  */
 const probesForDirect = 20;
 

@@ -12,7 +12,7 @@ type Program = Awaited<ReturnType<IngressMachine['program']>>;
 const a = 'http://a.test/';
 const ready = `${a}.well-known/muster/ready`;
 
-/** HAProxy 2 relays a POST, and so responds to it. */
+/** HAProxy 2 responds to a request that is ended, and HAProxy 3 closes its connection. */
 const unanswered: unknown = expect.stringMatching(/^(502|closed)$/);
 
 let entry: IngressMachine;
@@ -86,7 +86,12 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
     cutPower();
     await entry.until(() => all.every(({ socket }) => socket.destroyed));
     for (const { answers } of all)
-      expect((await Promise.all(answers)).map(String)).toEqual(['near', '', unanswered, 'closed']);
+      expect((await Promise.all(answers)).map(String)).toEqual([
+        'near',
+        '',
+        unanswered,
+        unanswered,
+      ]);
     const methods = near.requests.map(({ method = '' }) => method);
     expect(methods.sort()).toEqual(['GET', 'GET', 'HEAD', 'HEAD']);
     expect(near.requests[0]?.headers['x-forwarded-for']).toBe('127.0.0.1');
@@ -124,7 +129,7 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
     await entry.loaded();
     const { answer } = await openAtFar();
     cutPower();
-    expect([await answer, near.requests]).toEqual(['closed', []]);
+    expect([String(await answer), near.requests]).toEqual([unanswered, []]);
   });
 
   test('a GET that keepalive would have ended is repeated without musterd [nightly]', async () => {
