@@ -53,6 +53,16 @@ test.each([
 });
 
 test.each([
+  ['', undefined],
+  [';RouteReuse=yes', undefined],
+  [';RouteReuse=no', true],
+  [';RouteReuse=false', true],
+])('only an explicit no forbids repeating a GET: %j', (line, isNeverRepeated) => {
+  const { routing } = unitFactsOf('a.service', textOf(routed + line));
+  expect(routing.routes?.[0]?.isNeverRepeated).toBe(isNeverRepeated);
+});
+
+test.each([
   ['RouteAuth=two words', 'needs the name of a secret'],
   ['RouteAuth=%i', 'needs the name of a secret'],
   ['RouteAuth=route-tls.shop', 'needs the name of a secret'],
