@@ -212,6 +212,12 @@ test('a large cluster plans its routes once a second, and whenever their address
   expect(decide().writes).toHaveLength(1);
 });
 
+test('one unit with RouteReuse=no keeps the GETs of its route from being repeated', () => {
+  const c = running(2).run([api], checked('v1', `${shop}\nRouteReuse=no`));
+  c.finish();
+  expect(c.cluster.routes.get('shop.test')?.paths).toMatchObject([{ isNeverRepeated: true }]);
+});
+
 describe('access rules', () => {
   const instances = ['web@1.service', 'web@2.service'];
   const guarded = `${shop}\nRouteAuth=users\nRouteAllow=10.0.0.0/8`;
