@@ -162,10 +162,12 @@ export class BackendController {
     if (prober === undefined) return;
     const hasEtcd = hasLease(registry.agent.lease(), clock.monotonic());
     if (!hasEtcd) prober.hurry();
-    const { unreachable } = this.#state;
-    const reached = servers.filter((each) => prober.hasProbed(each)).length - unreachable.length;
-    const isReady = hasEtcd || servers.length === 0 || reached > 0;
-    if (!isReady && unreachable.length < servers.length) return;
+    const failing = new Set(this.#state.unreachable.map(keyOf));
+    const others = servers.filter((each) => !failing.has(keyOf(each)));
+    const isReady =
+      hasEtcd || servers.length === 0 || others.some((each) => prober.hasProbed(each));
+    // The first probes have yet to decide.
+    if (!isReady && others.length > 0) return;
     if (!isReady !== (this.#isCutOff ?? false)) this.loop.kick();
     this.#isCutOff = !isReady;
   }

@@ -1,8 +1,7 @@
-import { connect } from 'node:net';
 import type { Address } from '@muster/core/model/address';
-import { errorCodeOrText } from '@muster/core/runtime/errors';
 import type { BackendServer } from '../haproxy/tables.ts';
 import type { ProxyDependencies } from './proxy-state.ts';
+import { tryConnection } from './reachability.ts';
 import type { ConnectionProbe } from './reachability.ts';
 
 const probeMs = 1_000;
@@ -15,16 +14,8 @@ const probesForRelayed = 5;
 const probesForDirect = 20;
 
 /** A refusal counts as an answer, because an instance that finishes its requests may not listen. */
-export const answersOverTcp: ConnectionProbe = ({ ip: host, port }) =>
-  new Promise((resolve) => {
-    const socket = connect({ host, port, timeout: probeMs }).unref();
-    const end = (answers: boolean): void => {
-      socket.destroy();
-      resolve(answers);
-    };
-    socket.on('connect', () => end(true)).on('timeout', () => end(false));
-    socket.on('error', (error) => end(errorCodeOrText(error) === 'ECONNREFUSED'));
-  });
+export const answersOverTcp: ConnectionProbe = async (server) =>
+  (await tryConnection(server, probeMs)) !== 'silent';
 
 /** Returns the servers on machines without a serving copy. The leader leaves a lost machine none. */
 export function serversOfLostMachines(

@@ -1,5 +1,6 @@
 import { connect } from 'node:net';
 import type { Clock } from '@muster/core/runtime/clock';
+import { errorCodeOrText } from '@muster/core/runtime/errors';
 import { backendServerName } from '../haproxy/tables.ts';
 import type { BackendServer } from '../haproxy/tables.ts';
 
@@ -18,15 +19,25 @@ const healthyMs = 60_000;
 const failingMs = 3_000;
 const maxAtOnce = 100;
 
-export const connectOverTcp: ConnectionProbe = ({ ip: host, port }) =>
-  new Promise((resolve) => {
-    const socket = connect({ host, port, timeout: connectMs }).unref();
-    const end = (isOpen: boolean) => (): void => {
+export function tryConnection(
+  { ip: host, port }: BackendServer,
+  timeout: number,
+): Promise<'open' | 'refused' | 'silent'> {
+  return new Promise((resolve) => {
+    const socket = connect({ host, port, timeout }).unref();
+    const end = (result: 'open' | 'refused' | 'silent'): void => {
       socket.destroy();
-      resolve(isOpen);
+      resolve(result);
     };
-    socket.on('connect', end(true)).on('timeout', end(false)).on('error', end(false));
+    socket.on('connect', () => end('open')).on('timeout', () => end('silent'));
+    socket.on('error', (error) =>
+      end(errorCodeOrText(error) === 'ECONNREFUSED' ? 'refused' : 'silent'),
+    );
   });
+}
+
+export const connectOverTcp: ConnectionProbe = async (server) =>
+  (await tryConnection(server, connectMs)) === 'open';
 
 /**
  * Finds the servers to which this machine cannot connect, as behind a firewall. A copy's own check
