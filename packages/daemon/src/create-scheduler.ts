@@ -31,7 +31,8 @@ export function createScheduler(
         return running.machine.apiUrl;
       },
       ttlSeconds,
-      // A machine's lease ends at the earliest 2 s before its TTL after a power cut.
+      // A machine's lease ends at the earliest 2 s before its TTL after a power cut, so the
+      // extended lease delays no failover.
       extendedTtlSeconds: Math.min(2 * ttlSeconds, config.machine.ttlSeconds - 2),
     }),
     openView: () => registry.units.cluster(),

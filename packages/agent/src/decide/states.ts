@@ -48,6 +48,8 @@ export interface StateDerivationInputs {
   readonly download?: PendingDownload | undefined;
   /** The unit has a job that has not ended yet. */
   readonly awaitsJob: boolean;
+  /** The unit is among those of `Systemd.fenced`. */
+  readonly hasFencedMark?: boolean;
   /** The number of recent restarts if the unit is flapping, otherwise null. */
   readonly flapping: number | null;
   /** The state that was derived last, or null if this is the first one. */
@@ -78,6 +80,7 @@ export function deriveUnitState(input: UnitInput, evidence: StateDerivationInput
     answers: deriveAnswers(input, evidence),
     ...(problemDetails === undefined ? {} : { problemDetails }),
     ...(isSkipped(input, evidence) ? { isSkipped: true } : {}),
+    ...(isFenced(input, evidence) ? { isFenced: true } : {}),
     ...(checkpoint?.port === undefined ? {} : { port: checkpoint.port }),
     ...(exit === null ? {} : { exit }),
     ...(flaps ? { flapping: evidence.flapping } : {}),
@@ -160,6 +163,19 @@ function isSkipped({ checkpoint, loaded }: UnitInput, evidence: StateDerivationI
   return !isSameStart || previous.isSkipped === true;
 }
 
+/** Whether the agent would start the unit again if it had a fenced mark. */
+export function mayBeFenced({ assignment, loaded }: UnitInput): boolean {
+  if (assignment?.desiredState !== 'launched' || isRunningOrChanging(loaded)) return false;
+  const isBound = assignment.onPartition === 'stop' || assignment.needsLease === true;
+  return isBound && assignment.run === undefined && assignment.isLeaving !== true;
+}
+
+function isFenced(input: UnitInput, { hasFencedMark }: StateDerivationInputs): boolean {
+  // A start that has failed for any dependency leaves a mark too, and may never succeed.
+  const isRefused = input.checkpoint?.jobResult === 'dependency';
+  return hasFencedMark === true && !isRefused && mayBeFenced(input);
+}
+
 /** Unit types for which systemd has no `Result`. */
 const resultless = /\.(?:target|slice)$/;
 
@@ -194,6 +210,7 @@ export function isSameReport(a: StateReport, b: StateReport): boolean {
     a.subState === b.subState &&
     a.result === b.result &&
     a.isSkipped === b.isSkipped &&
+    a.isFenced === b.isFenced &&
     a.exit?.code === b.exit?.code &&
     a.exit?.status === b.exit?.status &&
     a.exit?.option === b.exit?.option &&

@@ -7,7 +7,7 @@ import type { ClockAndLog } from '@muster/core/runtime/log';
 import { isActive } from '@muster/core/status/activity';
 import type { AwaitedJob } from '../act/applier.ts';
 import type { HealthPassContext, UnitHealthMonitor } from '../checks/unit-health.ts';
-import { deriveUnitState, isSameHealth, isSameReport } from '../decide/states.ts';
+import { deriveUnitState, isSameHealth, isSameReport, mayBeFenced } from '../decide/states.ts';
 import type { AssignmentProblem, HealthStateFields } from '../decide/states.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
 import {
@@ -110,7 +110,15 @@ export class UnitStateTracker {
     }
     await this.#countRestarts(inputs, runs, events, now);
     const { unwritten } = events.checkpoints;
-    const eventsByUnit = [events.awaited, problems, unwritten, events.downloads, this.#flaps];
+    const fenced = inputs.some(mayBeFenced) ? await this.#options.systemd.fenced() : new Map();
+    const eventsByUnit = [
+      events.awaited,
+      problems,
+      unwritten,
+      events.downloads,
+      this.#flaps,
+      fenced,
+    ];
     const eventful = new Set(eventsByUnit.flatMap((map) => [...map.keys()]));
     const states = events.isPartial ? this.#states : new Map<string, ObservedUnitState>();
     for (const input of inputs) {
@@ -141,6 +149,7 @@ export class UnitStateTracker {
         download,
         unwritten: unwritten.get(unit) ?? null,
         awaitsJob: events.awaited.has(unit) || mayHaveEarlierJob(input),
+        hasFencedMark: fenced.has(unit),
         flapping: flappingRestartCount(this.#flaps.get(unit), now),
         previous: before?.report ?? null,
       });
@@ -232,6 +241,7 @@ export class UnitStateTracker {
       this.#flaps.set(unit, recordRestartCounter(historyOf(unit), counted, now));
     }
     for (const unit of events.healed) {
+      if (this.#states.get(unit)?.report.isFenced === true) continue;
       this.#flaps.set(unit, recordRestarts(historyOf(unit), 1, now));
     }
   }

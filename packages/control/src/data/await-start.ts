@@ -79,7 +79,11 @@ function observe(snapshot: ClusterSnapshot, name: string): Observation | null {
   if (state === 'done') return { state: 'up', run, why: 'it has to stay up for MinReadySec=' };
   if (state === 'failed') return { state, run, why: reason ?? 'it has failed' };
   if (state === 'unplaced') return { state: 'standing', run, why: 'no machine takes it' };
-  if (copy !== undefined && conditionOf(copy, 'launched') === 'restarting')
+  if (
+    copy !== undefined &&
+    copy.isFenced !== true &&
+    conditionOf(copy, 'launched') === 'restarting'
+  )
     return { state: 'standing', run, why: 'it has crashed, and waits for its restart' };
   return { state: 'starting', run, why: reason ?? 'it is starting' };
 }

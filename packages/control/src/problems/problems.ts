@@ -31,6 +31,7 @@ import { findUndecidedEncryption, findUndecidedFirewall } from './exposure-probl
 import { findLostBundles, findUnderReplicatedBundles } from './file-problems.ts';
 import { markConsequences } from './consequences.ts';
 import { findHangingTimerJobs } from './hanging-jobs.ts';
+import { findUnstableLeader } from './leader-problems.ts';
 import { findMissedTimerRuns } from './missed-runs.ts';
 import { findOldDatabases, findOtherRebooters, findOverridingDropIns } from './host-problems.ts';
 import {
@@ -99,6 +100,7 @@ import { findContainersBehindUfw, findProxiesBehindUfw } from './ufw-problems.ts
 import {
   conditionProblemFinder,
   findFailedTimerJobs,
+  findFencedUnits,
   findNewlySkippedUnits,
   findUnfinishedDataMoves,
   findUnplacedUnits,
@@ -118,6 +120,7 @@ const finders: Readonly<Record<ClusterProblemCode, ProblemFinder>> = {
           remedy: 'If this lasts, see whether the servers are up: musterctl servers',
         }
       : [],
+  'leader-unstable': findUnstableLeader,
   'restore-held': findPendingRestore,
   'brake-on': findEngagedBrake,
   'records-corrupt': ({ snapshot: { corrupt } }) => {
@@ -171,6 +174,7 @@ const finders: Readonly<Record<ClusterProblemCode, ProblemFinder>> = {
   'unit-unhealthy': conditionProblemFinder('unhealthy'),
   'unit-stalled': findStalledStarts,
   'unit-restarting': conditionProblemFinder('restarting'),
+  'unit-fenced': findFencedUnits,
   'unit-ended': conditionProblemFinder('ended'),
   'unit-unknown': conditionProblemFinder('unknown'),
   'unit-skipped': findNewlySkippedUnits,

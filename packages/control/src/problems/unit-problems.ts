@@ -26,6 +26,7 @@ import { templateOrName, templateOf } from '@muster/core/unit-file/unit-name';
 import { explainedBackupJobs } from './data-backup-problems.ts';
 import { failedRestoreAdvice } from './data-operation-problems.ts';
 import type { ProblemFinder } from './finder.ts';
+import { slowMachineRemedy } from './leader-problems.ts';
 
 /** The verb in the title of each condition's finding. */
 const verbs = {
@@ -61,6 +62,7 @@ export function conditionProblemFinder(
     return (copy: CopyStateWithCondition): boolean =>
       copy.condition === condition &&
       needsAttention(copy) &&
+      !isFenced(copy) &&
       (copy.problem !== null) === isRefused &&
       !explained.includes(copy.unit);
   };
@@ -111,6 +113,24 @@ export function conditionProblemFinder(
       };
     });
 }
+
+function isFenced(copy: CopyStateWithCondition): boolean {
+  return copy.condition === 'restarting' && copy.isFenced === true;
+}
+
+export const findFencedUnits: ProblemFinder = ({ copies }) =>
+  [...groupBy(copies.filter(isFenced), ({ machine }) => machine)].map(([machine, group]) => {
+    const units = group.map(({ unit }) => unit);
+    return {
+      subject: machine,
+      title: `muster has stopped ${shortList(units, 2)} on ${machine}, which could not renew its lease in time`,
+      why: 'Such a unit must never run twice, so it runs only while its machine has a lease. It starts again by itself.',
+      remedy: slowMachineRemedy,
+      units,
+      machines: [machine],
+      since: group[0].since,
+    };
+  });
 
 function failedOnceTexts(state: UnitState) {
   const status = failureStatusText(state);

@@ -10,6 +10,7 @@ import {
   healthCheckNote,
   unitFailureReason,
   describeFlapping,
+  fencedPhrase,
 } from '@muster/core/status/failure-phrases';
 import type { WaitRequest } from '@muster/protocol/bodies';
 import { currentHolderAssignments, isStateUpToDate } from '../render/current-state.ts';
@@ -181,6 +182,7 @@ function onMachine(
     return pending(`it waits for a restart on ${state.machine}, because its files were replaced`);
   const failure = until === 'launched' ? unitFailureReason(state) : unitRefusalReason(state);
   if (failure !== null) return failed(state.machine, failure);
+  if (until === 'launched' && state.isFenced === true) return pending(fencedPhrase);
   const ofCheck = until === 'launched' ? checkOutcome(state, hasCheck) : null;
   if (ofCheck !== null) return ofCheck;
   if (hasReached(state, until)) return null;

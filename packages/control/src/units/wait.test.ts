@@ -68,6 +68,7 @@ class View {
       clusterId: 'c',
       format: 2,
       runningReleases: new Map(),
+      lostTerms: new Map(),
       fileRevisions: new Map(),
       settings: new Map(),
       placements: new Map(),

@@ -6,7 +6,7 @@ import type { Address } from '../model/address.ts';
 import { isHolder } from '../model/assignment.ts';
 import type { Assignment, Placement } from '../model/assignment.ts';
 import type { RollingUpdate } from '../model/rolling-update.ts';
-import type { Brake, CorruptRecord, Leader } from '../model/cluster.ts';
+import type { Brake, CorruptRecord, Leader, LostTerm } from '../model/cluster.ts';
 import type { Policy } from '../model/cluster-settings.ts';
 import type { Credential } from '../model/credential.ts';
 import type { EncryptionSettings } from '../model/encryption.ts';
@@ -106,6 +106,8 @@ export interface ClusterSnapshot {
   readonly rebalance: Rebalance | null;
   /** Null if no move is under way, except those of a rebalance. */
   readonly moves: RequestedMoves | null;
+  /** The terms that leaders have lost lately, by their fence. */
+  readonly lostTerms: ReadonlyMap<string, LostTerm>;
   /** The machines that were declared lost, by machine id. */
   readonly losses: ReadonlyMap<string, MachineLoss>;
   /** The cordons, drains and reboots, by machine id. */

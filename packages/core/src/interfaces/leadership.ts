@@ -210,10 +210,10 @@ export interface Leadership {
   /** Sets `Leader.isCompactionRefused`. */
   noteCompaction(isRefused: boolean): Promise<void>;
   /**
-   * Moves the leadership to a longer lease for the rest of the term, unless that is done already.
+   * Moves the leadership to the extended lease or back to the usual one, unless it has that already.
    * Never rejects: after a failure, the next call tries again. Calls must not overlap.
    */
-  extendLease(): Promise<void>;
+  useLease(length: 'usual' | 'extended'): Promise<void>;
   /** Gives leadership up, so that another machine can lead before the lease has ended. */
   resign(): Promise<void>;
 }

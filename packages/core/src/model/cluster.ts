@@ -21,6 +21,18 @@ export interface CorruptRecord {
   readonly problem: string;
 }
 
+/**
+ * A term that has ended because its leader could not renew its lease. That musterd stores it under
+ * `lost-term/<fence>`, so a leader that resigns, is killed or loses its power leaves none.
+ */
+export interface LostTerm {
+  readonly machine: string;
+  readonly modRevision: Revision;
+}
+
+/** How long a `LostTerm` exists. While there is one, leaders have the extended lease. */
+export const lostTermKeptMs = 600_000;
+
 /** The machine whose musterd places units, stored under `leader`. */
 export interface Leader {
   readonly machine: string;

@@ -28,6 +28,8 @@ export interface UnitState {
   readonly result: string | null;
   /** An unmet condition has skipped the last start. `result` does not show this: it is `success`. */
   readonly isSkipped?: true;
+  /** The copy was stopped because its machine lost the lease, and the agent will start it again. */
+  readonly isFenced?: true;
   /** How the process that made a service fail has ended. Absent if none did, or it is not known. */
   readonly exit?: ProcessExit;
   /**

@@ -10,7 +10,7 @@ import { describeDownload, drainingSubState } from '../model/unit-state.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import { outcomeOf } from '../status/condition.ts';
 import { blockingFailure } from '../status/failed-change.ts';
-import { describeFailedOutcome } from '../status/failure-phrases.ts';
+import { describeFailedOutcome, fencedPhrase } from '../status/failure-phrases.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { previousDataOwners } from './renamed-units.ts';
 
@@ -115,6 +115,7 @@ export function assignmentProgress(snapshot: ClusterSnapshot, copy: Assignment):
     return progress('failed', here, describeFailedOutcome(state, startMs));
   }
   if (copy.desiredState !== 'launched') return progress('changing', here);
+  if (state.isFenced === true) return progress('changing', here, fencedPhrase);
   const { status, fault } = state.check ?? {};
   const why = fault === undefined ? '' : ` (${fault.question}: ${fault.answer})`;
   if (status === 'pending')

@@ -13,7 +13,7 @@ import type { ActiveAndSubState } from './activity.ts';
  * - `unhealthy`: it is active, but fails its check.
  * - `ended`: it should stay up, but has ended without an error.
  * - `unknown`: it has ended while musterd was not running, so its result is not known.
- * - `restarting`: it has ended, and systemd will start it again.
+ * - `restarting`: it has ended, and systemd will start it again. For a fenced copy, the agent will.
  * - `starting`: it starts, has not passed its check yet, or is a oneshot at work.
  * - `changing`: it stops, or its machine has not started it yet.
  * - `up`: it is active, and passes its check if it has one.
@@ -42,6 +42,7 @@ export type Condition = (typeof copyConditions)[number];
 export interface ReportedUnitState
   extends ActiveAndSubState, Pick<UnitState, 'loadState' | 'result' | 'problem' | 'isSkipped'> {
   readonly exit?: UnitState['exit'] | null;
+  readonly isFenced?: boolean;
   readonly flapping?: number | null;
   readonly check?: Pick<HealthCheckState, 'status' | 'isOutdated' | 'isAdvisory'> | null;
 }
@@ -66,7 +67,9 @@ export function conditionOf(
   facts?: Ending,
 ): Condition {
   const activity = processActivityOf(state);
-  if (activity === 'failed' || unitRefusalReason(state) !== null) return 'failed';
+  if (unitRefusalReason(state) !== null) return 'failed';
+  if (state.isFenced === true) return 'restarting';
+  if (activity === 'failed') return 'failed';
   if (state.flapping != null) return 'flapping';
   switch (activity) {
     case 'running':

@@ -13,6 +13,9 @@ interface Attempts {
   readonly isExhausted: boolean;
 }
 
+export const fencedPhrase =
+  'muster has stopped it, because its machine could not renew its lease in time; it starts again by itself';
+
 /** Returns how the unit failed, such as `203/EXEC` or `start-limit-hit, 1/FAILURE`, or null. */
 export function failureStatusText(
   state: Omit<UnitState, 'machine' | 'modRevision'>,
@@ -29,7 +32,7 @@ export function failureStatusText(
  */
 export function unitFailureReason(state: UnitState): string | null {
   const refusal = unitRefusalReason(state);
-  if (refusal !== null) return refusal;
+  if (refusal !== null || state.isFenced === true) return refusal;
   const end = failureStatusText(state);
   if (state.activeState === 'failed') return `it failed (${end})`;
   return state.activeState === 'inactive' && end !== null ? `it is inactive (${end})` : null;
@@ -40,7 +43,8 @@ export function unitFailureReason(state: UnitState): string | null {
  * @param failures - the unit's failures on all machines
  */
 export function describeUnitProblems(state: UnitState, failures: Attempts | null): string | null {
-  const why = unitRefusalReason(state) ?? failureStatusText(state);
+  const end = state.isFenced === true ? 'stopped for its lease' : failureStatusText(state);
+  const why = unitRefusalReason(state) ?? end;
   const given =
     why !== null && !isActive(state) && failures?.isExhausted === true
       ? `given up after ${failures.attempts} further attempts`
@@ -114,12 +118,13 @@ export interface StateWithCondition extends ReportedUnitState {
 export function needsAttention(state: Omit<StateWithCondition, 'failure'>): boolean {
   const { condition, result, exit } = state;
   if (condition !== 'restarting') return isFailureCondition(condition);
-  return exit != null || (result !== null && result !== 'success');
+  return state.isFenced === true || exit != null || (result !== null && result !== 'success');
 }
 
 /** Returns the `failure` of a state, followed by its meaning in words. Null if there is none. */
 export function explainFailure(state: StateWithCondition): string | null {
   const { condition, failure, result, exit } = state;
+  if (condition === 'restarting' && state.isFenced === true) return fencedPhrase;
   if (condition === 'ended') return 'it has ended without an error, but it should stay up';
   if (condition === 'unknown')
     return 'it ended while musterd was not running; musterctl start runs it again';

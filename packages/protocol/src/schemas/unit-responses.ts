@@ -147,6 +147,12 @@ export const unitStateResponse = Type.Object(
     flapping: nullableUint(
       'Restarts within 10 minutes that nobody asked for, if there were at least 5 at the last report.',
     ),
+    isFenced: Type.Optional(
+      Type.Boolean({
+        description:
+          'muster has stopped the instance, because its machine could not renew its lease. It is `restarting`.',
+      }),
+    ),
     check: Type.Optional(check),
     crash: Type.Optional(crash),
     port: optionalUint("The instance's port for `Ports=auto`."),

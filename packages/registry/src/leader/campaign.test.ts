@@ -84,7 +84,7 @@ describe('an extended lease', () => {
           return direct.renewLease(lease, deadlineMs);
         }),
     }));
-    await leadership?.extendLease();
+    await leadership?.useLease('extended');
     await advance(30_000);
     expect([leadership?.signal.aborted, replacedAt()]).toEqual([false, null]);
     delayMs = Infinity;
@@ -103,7 +103,7 @@ describe('an extended lease', () => {
       },
     }));
     for (isLost of [true, false]) {
-      await leadership?.extendLease();
+      await leadership?.useLease('extended');
       await advance(20_000);
       expect([leadership?.signal.aborted, replacedAt()]).toEqual([false, null]);
     }

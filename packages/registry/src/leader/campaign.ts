@@ -5,10 +5,11 @@ import { StoreUntrustedError } from '@muster/core/runtime/errors';
 import { linkSignals } from '@muster/core/runtime/signals';
 import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { encodeLeader, parseLeader } from '../records/codec.ts';
+import { grantLeaderLease, recordLostTerm } from './leader-lease.ts';
 import { EtcdLeadership } from './leadership.ts';
 import { newNonce } from '../store/nonce.ts';
 import { sleepUntilAborted } from '../store/sleep.ts';
-import { singleKeyRange, put, getKey, readKey } from '../store/store.ts';
+import { singleKeyRange, put, get, getKey, readKey } from '../store/store.ts';
 import type { Store, StoredKey } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 import { recordOrNull } from '../records/kind.ts';
@@ -18,7 +19,7 @@ export interface LeaderCandidate {
   readonly apiUrl: string | null;
   /** The TTL of the leader's lease. The default is 3, and etcd's minimum is about 2. */
   readonly ttlSeconds?: number;
-  /** The TTL after `Leadership.extendLease`. Without it, the lease stays as it is. */
+  /** The TTL after a lost term, and for `Leadership.useLease`. Without it, the lease stays as it is. */
   readonly extendedTtlSeconds?: number;
 }
 
@@ -36,7 +37,7 @@ const untrustedRetryMs = 5000;
 
 /**
  * Elects the leader: the candidate that creates the `leader` key wins. Waiting candidates write
- * nothing.
+ * nothing, except that they have lost a term.
  */
 export class LeaderElector implements LeaderCampaign {
   readonly #options: CampaignOptions;
@@ -44,6 +45,8 @@ export class LeaderElector implements LeaderCampaign {
   #formerLease: string | null = null;
   /** Identifies the previous leadership after it has moved to another lease. */
   #formerFence = 0;
+  /** The monotonic time in ms at which the previous leadership was lost, until that is stored. */
+  #lostAt: number | null = null;
 
   constructor(options: CampaignOptions) {
     this.#options = options;
@@ -76,9 +79,15 @@ export class LeaderElector implements LeaderCampaign {
 
   /** Tries once to become leader. Returns null if the caller has to try again. */
   async #attempt(signal: AbortSignal): Promise<Leadership | null> {
-    const { store, keys, identity } = this.#options;
+    const { store, keys, identity, candidate } = this.#options;
     await identity.verify();
-    const { gets, revision } = await store.txn({ success: [getKey(keys.leader)] });
+    if (this.#lostAt !== null) {
+      const term = { machine: candidate.machine, fence: this.#formerFence, lostAt: this.#lostAt };
+      await recordLostTerm(this.#options, term);
+      this.#lostAt = null;
+    }
+    const success = [getKey(keys.leader), get(keys.range('lostTerm'), { limit: 1 })];
+    const { gets, revision } = await store.txn({ success });
     const present = gets[0]?.keys[0];
     if (present !== undefined) {
       // The key may be on a lease that this candidate has given up but an etcd election extended.
@@ -89,17 +98,19 @@ export class LeaderElector implements LeaderCampaign {
       return null;
     }
     if (signal.aborted) return null;
-    return this.#tryToWin();
+    return this.#tryToWin(gets[1]?.keys[0] !== undefined);
   }
 
-  async #tryToWin(): Promise<Leadership | null> {
+  async #tryToWin(isAfterLostTerm: boolean): Promise<Leadership | null> {
     const { store, keys, identity, clock, log, candidate } = this.#options;
-    const grantedAt = clock.monotonic();
-    const granted = await store.grantLease(candidate.ttlSeconds ?? defaultTtlSeconds);
+    const { ttlSeconds = defaultTtlSeconds, extendedTtlSeconds = 0 } = candidate;
+    const ttls = { ttlSeconds, extendedTtlSeconds };
+    const isExtended = isAfterLostTerm && extendedTtlSeconds > ttlSeconds;
+    const granted = await grantLeaderLease(this.#options, ttls, isExtended);
     const nonce = newNonce();
     const record = { ...candidate, at: clock.now() };
     const value = encodeLeader(record, nonce);
-    const { lease } = granted;
+    const lease = granted.id;
     this.#formerLease = lease;
     const taken = await store.txn({
       compare: [identity.fence(), { target: 'create', key: keys.leader, equals: 0 }],
@@ -119,9 +130,10 @@ export class LeaderElector implements LeaderCampaign {
     const leadership = new EtcdLeadership({
       ...this.#options,
       fence,
-      lease: { id: lease, ttlMs: granted.ttlSeconds * 1000, renewedAt: grantedAt },
+      lease: granted,
       record,
-      extendedTtlSeconds: candidate.extendedTtlSeconds ?? 0,
+      ttls,
+      onLost: () => (this.#lostAt = clock.monotonic()),
     });
     leadership.start();
     return leadership;

@@ -56,22 +56,18 @@ import {
   txnOpCount,
 } from './placement-writes.ts';
 import { routeCertificateStore } from './certificate-store.ts';
+import { grantLeaderLease } from './leader-lease.ts';
+import type { LeaderLease, LeaderTtls } from './leader-lease.ts';
 import type { StoreContext } from '../view/store-context.ts';
-
-interface LeaderLease {
-  readonly id: string;
-  readonly ttlMs: number;
-  /** The monotonic time in ms at which the grant or the last answered renewal was sent. */
-  renewedAt: number;
-}
 
 interface LeadershipOptions extends StoreContext {
   readonly fence: Revision;
   readonly lease: LeaderLease;
   /** The record that was stored under the `leader` key at the election. */
   readonly record: Pick<Leader, 'machine' | 'apiUrl' | 'at' | 'isCompactionRefused'>;
-  /** The TTL after `extendLease`. */
-  readonly extendedTtlSeconds: number;
+  readonly ttls: LeaderTtls;
+  /** Is called if the leadership ends although it was neither given up nor closed. */
+  readonly onLost: () => void;
   /** Aborts when the registry is closed. This ends the leadership. */
   readonly closing: AbortSignal;
 }
@@ -119,7 +115,7 @@ export class EtcdLeadership implements Leadership {
 
   start(): void {
     const { closing } = this.#options;
-    const close = (): void => this.#lose('the registry was closed');
+    const close = (): void => this.#end('the registry was closed');
     if (closing.aborted) return close();
     closing.addEventListener('abort', close, { once: true });
     this.signal.addEventListener('abort', () => closing.removeEventListener('abort', close));
@@ -297,30 +293,32 @@ export class EtcdLeadership implements Leadership {
     await this.#writeRecord();
   }
 
-  async extendLease(): Promise<void> {
-    const { store, clock, log, lease: short, extendedTtlSeconds } = this.#options;
-    if (!this.#held.has(short) || extendedTtlSeconds * 1000 <= short.ttlMs) return;
+  async useLease(length: 'usual' | 'extended'): Promise<void> {
+    const { store, log, ttls } = this.#options;
+    const isExtended = length === 'extended' && ttls.extendedTtlSeconds > ttls.ttlSeconds;
     if (!this.#isLeading()) return;
     try {
-      if (this.#lease === short) {
-        const renewedAt = clock.monotonic();
-        const { lease: id, ttlSeconds } = await store.grantLease(extendedTtlSeconds);
-        this.#lease = { id, ttlMs: ttlSeconds * 1000, renewedAt };
+      if (this.#held.size === 1) {
+        if (this.#lease.isExtended === isExtended) return;
+        this.#lease = await grantLeaderLease(this.#options, ttls, isExtended);
         this.#held.add(this.#lease);
         void this.#renew(this.#lease);
       }
       if (!(await this.#writeRecord())) return this.#lose('its fence no longer holds');
-      this.#held.delete(short);
-      await store.revokeLease(short.id);
+      for (const former of this.#held) {
+        if (former === this.#lease) continue;
+        this.#held.delete(former);
+        await store.revokeLease(former.id);
+      }
     } catch (error) {
-      log.debug({ err: error }, 'could not move the leadership to a longer lease');
+      log.debug({ err: error }, 'could not move the leadership to another lease');
     }
   }
 
   async resign(): Promise<void> {
     const { store, keys } = this.#options;
     if (this.#lost.signal.aborted) return;
-    this.#lose('it was given up');
+    this.#end('it was given up');
     await store.txn({ compare: [this.#compare()], success: [remove(keys.leader)] });
     await store.revokeLease(this.#lease.id);
   }
@@ -408,11 +406,11 @@ export class EtcdLeadership implements Leadership {
   }
 
   async #renew(lease: LeaderLease): Promise<void> {
-    const { store, clock, lease: short, log } = this.#options;
+    const { store, clock, ttls, log } = this.#options;
     const { signal } = this.#lost;
-    const everyMs = leaseRenewIntervalMs(short.ttlMs);
-    // The extended lease is renewed as often as the short one, and waits longer for a busy etcd.
-    const deadlineMs = lease === short ? everyMs : lease.ttlMs / 2;
+    const everyMs = leaseRenewIntervalMs(lease.isExtended ? ttls.ttlSeconds * 1000 : lease.ttlMs);
+    // The extended lease is renewed as often as the usual one, and waits longer for a busy etcd.
+    const deadlineMs = lease.isExtended ? lease.ttlMs / 2 : everyMs;
     // The TTL counts from the request, so a slow response must not delay the next renewal.
     const untilDueMs = (): number => Math.max(0, lease.renewedAt + everyMs - clock.monotonic());
     let pauseMs = untilDueMs();
@@ -433,6 +431,11 @@ export class EtcdLeadership implements Leadership {
   }
 
   #lose(reason: string): void {
+    if (!this.#lost.signal.aborted) this.#options.onLost();
+    this.#end(reason);
+  }
+
+  #end(reason: string): void {
     if (this.#lost.signal.aborted) return;
     this.#options.log.info({ fence: this.fence, reason }, 'leadership ended');
     this.#lost.abort();

@@ -15,6 +15,7 @@ const productionKinds: ReadonlySet<ParsedKey['type']> = new Set([
   'holder',
   'keepers',
   'loss',
+  'lostTerm',
   'maintenance',
   'moves',
   'notified',

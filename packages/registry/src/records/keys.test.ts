@@ -7,6 +7,7 @@ const keys = createKeyBuilder('/muster');
 test.each([
   ['the cluster record', keys.cluster, '/muster/cluster', { type: 'cluster' }],
   ['the leader', keys.leader, '/muster/leader', { type: 'leader' }],
+  ['a lost term', keys.lostTerm('7'), '/muster/lost-term/7', { type: 'lostTerm', fence: '7' }],
   ['the audit record', keys.audit, '/muster/audit', { type: 'audit' }],
   ['reachability', keys.reachability, '/muster/reachability', { type: 'reachability' }],
   ['the brake', keys.brake, '/muster/brake', { type: 'brake' }],

@@ -13,6 +13,7 @@ import { parseRunningRelease } from './running-release-codec.ts';
 import { namedRecordKind, twoPartRecordKind, singletonRecordKind } from './kind.ts';
 import type { RecordKind } from './kind.ts';
 import { parseAttempt, parseLimits, parseProject, parseProjectRevision } from './project-codec.ts';
+import { parseLostTerm } from './lost-term-codec.ts';
 import { parseMachineData } from './machine-data-codec.ts';
 import { parseMaintenance, parseServerTurn, parseUpdateGroup } from './maintenance-codec.ts';
 import { parseRequestedMoves, parseRebalance } from './move-codec.ts';
@@ -42,6 +43,9 @@ const asText = ({ value }: StoredKey): ParseResult<string> => ({ type: 'parsed',
 export const recordKinds = {
   cluster: singletonRecordKind('cluster', codec.parseClusterIdRecord, {}),
   leader: singletonRecordKind('leader', codec.parseLeader, { field: 'leader', hasEvents }),
+  lostTerm: namedRecordKind(['lost-term', 'fence'], (_, s) => parseLostTerm(s), {
+    field: 'lostTerms',
+  }),
   audit: singletonRecordKind('audit', parseAudit, { hasEvents }),
   brake: singletonRecordKind('brake', codec.parseBrake, { field: 'brake', hasEvents }),
   reachability: singletonRecordKind('reachability', parseReachability, { field: 'reachability' }),

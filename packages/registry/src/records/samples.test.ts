@@ -30,6 +30,7 @@ import { encodeUnitState } from './state-codec.ts';
 import { encodeTimer } from './timer-codec.ts';
 import { encodeBundleReplicas, encodeBundle } from './bundle-codec.ts';
 import { encodeDataOperation } from './data-operation-codec.ts';
+import { encodeLostTerm } from './lost-term-codec.ts';
 import { encodeMachineData } from './machine-data-codec.ts';
 import { encodePackageUpdates } from './package-codec.ts';
 import type { Delete, Put } from '../store/store.ts';
@@ -55,6 +56,7 @@ const encoders: {
   // A leader always writes its own version.
   leader: (leader, nonce) =>
     encodeLeader(leader, nonce).replace(`:${recordVersion},`, `:${leader.recordVersion},`),
+  lostTerm: encodeLostTerm,
   audit: encodeAudit,
   brake: codec.encodeBrake,
   reachability: encodeReachability,

@@ -15,6 +15,7 @@ type OptionalName = {
 
 const addOptionalFields = field.tableReader<Pick<UnitState, OptionalName>>({
   isSkipped: field.trueOrAbsent,
+  isFenced: field.trueOrAbsent,
   exit: field.optional(field.objectWith(parseProcessExit)),
   flapping: field.optional(field.count),
   pulling: field.optional(field.text),
@@ -82,6 +83,7 @@ export function encodeUnitState(s: StateReport): string {
     subState: s.subState,
     result: s.result,
     isSkipped: s.isSkipped,
+    isFenced: s.isFenced,
     exit: s.exit,
     flapping: s.flapping,
     pulling: s.pulling,

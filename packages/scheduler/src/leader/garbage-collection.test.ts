@@ -12,6 +12,7 @@ function snapshotOf(files: Record<string, Revision>, used: readonly string[]): C
     clusterId: 'test',
     format: 2,
     runningReleases: new Map(),
+    lostTerms: new Map(),
     units: new Map(
       used.map((hash, i) => [
         `u${i}.service`,
@@ -142,7 +143,7 @@ test('compaction keeps revisions for the configured time, even if that changes',
         compacted.push([minute(), revision]);
         return 'compacted';
       },
-      extendLease: () => Promise.reject(new Error('not asked for')),
+      useLease: () => Promise.reject(new Error('not asked for')),
       noteCompaction: () => Promise.reject(new Error('not asked for')),
       resign: () => Promise.resolve(),
     },

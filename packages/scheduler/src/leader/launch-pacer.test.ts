@@ -22,7 +22,7 @@ function setUp(machines: number, commitMs = 0) {
     snapshot: () => cluster.snapshot(),
     hasMachineChanged: (id: string) => changed.has(id),
   };
-  const leadership = { commit, extendLease: () => Promise.resolve() };
+  const leadership = { commit, fence: 1, useLease: () => Promise.resolve() };
   const pacer = new LaunchPacer({ view, leadership, clock, signal });
   const report = (more: Partial<LivenessReport> = {}): LivenessReport => {
     const model = buildModel(cluster.snapshot(), new Map());

@@ -8,7 +8,7 @@ import type { Plan } from '../placement/plan.ts';
 
 interface LaunchContext {
   readonly view: Pick<ClusterView, 'snapshot' | 'hasMachineChanged'>;
-  readonly leadership: Pick<Leadership, 'commit' | 'extendLease'>;
+  readonly leadership: Pick<Leadership, 'commit' | 'fence' | 'useLease'>;
   readonly clock: Clock;
   readonly signal: AbortSignal;
 }
@@ -28,12 +28,20 @@ const maxCommitMs = 5_000;
 /** Until a failover is over, a launch gets only this many changes for each pause. */
 const trickle = { changes: 100, forMs: 20_000 };
 
-/** From 1,000 units on, plans and etcd can take too long for the usual lease of a leader. */
-export async function extendLeaseIfLarge({
+/**
+ * Gives the leader the extended lease after a lost term, and from 1,000 units on, when plans and
+ * etcd can take too long for the usual one.
+ */
+export async function adjustLeaderLease({
   view,
   leadership,
 }: Pick<LaunchContext, 'view' | 'leadership'>): Promise<void> {
-  if ((snapshotOrNull(view)?.units.size ?? 0) >= 1_000) await leadership.extendLease();
+  const snapshot = snapshotOrNull(view);
+  if (snapshot === null) return;
+  if (snapshot.units.size >= 1_000 || snapshot.lostTerms.size > 0)
+    return leadership.useLease('extended');
+  // A view from before the election may lack the lost term that has led to it.
+  if (snapshot.revision >= leadership.fence) await leadership.useLease('usual');
 }
 
 /** Returns `PlanOptions.maxChanges`. It is low while machines may be returning or failing over. */
@@ -82,7 +90,7 @@ export class LaunchPacer {
     const end = clock.monotonic() + maxGatherMs;
     if (this.#isTrickling && !this.#isFailoverDue()) await clock.sleep(maxPauseMs, signal);
     for (let seen = this.#units; !signal.aborted;) {
-      await extendLeaseIfLarge(this.#context);
+      await adjustLeaderLease(this.#context);
       const { units, machines } = view.snapshot();
       const isArriving = Math.min(units.size - seen, machines.size) >= manyMachines;
       const isEnough = units.size - this.#units >= maxPlanChanges || clock.monotonic() >= end;

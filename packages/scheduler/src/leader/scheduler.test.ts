@@ -18,7 +18,7 @@ async function lead(
     log = silent,
     ...leader
   }: Pick<Leadership, 'fence' | 'commit'> &
-    Partial<Pick<Leadership, 'writeChanges' | 'extendLease'>> & {
+    Partial<Pick<Leadership, 'writeChanges' | 'useLease'>> & {
       view: Pick<ClusterView, 'snapshot' | 'atLeast' | 'refresh'>;
       log?: Log;
     },
@@ -52,7 +52,7 @@ async function lead(
     writeRoute: () => Promise.resolve('committed' as const),
     compact: () => Promise.resolve('compacted' as const),
     noteCompaction: () => Promise.resolve(),
-    extendLease: () => Promise.resolve(),
+    useLease: () => Promise.resolve(),
     resign: () => Promise.resolve(),
     ...leader,
   };
@@ -271,8 +271,8 @@ async function commitsOf(
   cluster: PlannedCluster,
   {
     after = say,
-    extendLease,
-  }: { after?: (commits: number) => void; extendLease?: () => Promise<void> } = {},
+    useLease,
+  }: { after?: (commits: number) => void; useLease?: Leadership['useLease'] } = {},
 ): Promise<string[][]> {
   const commits: string[][] = [];
   await lead(70_000, {
@@ -282,7 +282,7 @@ async function commitsOf(
       atLeast: () => Promise.resolve(cluster.snapshot()),
       refresh: () => Promise.resolve(),
     },
-    ...(extendLease && { extendLease }),
+    ...(useLease && { useLease }),
     commit: (changes) => {
       cluster.write(changes);
       after(commits.push(changes.map(({ unit }) => unit)));
@@ -317,7 +317,7 @@ test.each([
 ])('with %i units, the leader extends its lease: %s', async (units, isExtended) => {
   const cluster = new PlannedCluster().machine('m1');
   for (let i = 0; i < units; i += 1) cluster.unit(`a@${i}.service`, '', 'inactive');
-  const extendLease = jest.fn(() => Promise.resolve());
-  await commitsOf(cluster, { extendLease });
-  expect(extendLease.mock.calls.length > 0).toBe(isExtended);
+  const useLease = jest.fn((_length: string) => Promise.resolve());
+  await commitsOf(cluster, { useLease });
+  expect(useLease.mock.calls.flat().includes('extended')).toBe(isExtended);
 });

@@ -3,7 +3,7 @@ import type { Leadership } from '@muster/core/interfaces/leadership';
 import type { Revision } from '@muster/core/model/unit';
 import { linkSignals } from '@muster/core/runtime/signals';
 import type { UnitSpecCache } from '../model/read-unit-spec.ts';
-import { extendLeaseIfLarge } from './launch-pacer.ts';
+import { adjustLeaderLease } from './launch-pacer.ts';
 import { ownWriteVisibleTimeoutMs } from './read-your-writes.ts';
 import { PlanProblemLog } from './plan-problem-log.ts';
 import type { SchedulerOptions } from './scheduler-options.ts';
@@ -51,7 +51,7 @@ export class Scheduler {
   async #lead(leadership: Leadership, signal: AbortSignal): Promise<void> {
     const { log } = this.#options;
     const view = await this.#open(signal);
-    if (view !== null) await extendLeaseIfLarge({ view, leadership });
+    if (view !== null) await adjustLeaderLease({ view, leadership });
     if (view !== null && (await this.#catchUp(view, leadership.fence, signal))) {
       const compactMs = (): number | null => this.#compactMs;
       const shared = { specCache: this.#specCache, report: this.#report, compactMs };

@@ -241,6 +241,7 @@ export class PlannedCluster {
       clusterId: 'test',
       format: this.format,
       runningReleases: new Map(),
+      lostTerms: new Map(),
       fileRevisions: new Map(),
       settings: this.settings,
       leader: null,

@@ -109,6 +109,7 @@ export class ClusterInMemory {
       clusterId: 'bench',
       format: storeFormat,
       runningReleases: new Map(),
+      lostTerms: new Map(),
       units: this.#units,
       files: this.#files,
       fileRevisions: new Map(),

@@ -1,4 +1,7 @@
+import { findClusterProblems } from '@muster/control/problems/find-problems';
+import { assignmentProgress } from '@muster/core/projects/unit-progress';
 import { StoreUnavailableError, SystemdUnavailableError } from '@muster/core/runtime/errors';
+import { createExplainer } from '@muster/scheduler/explain/explainer';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 
 const ttlMs = 8_000;
@@ -104,6 +107,36 @@ test('after a short network fault the unit is started again on the same machine'
   cluster.store.outage(false, 'm2');
   await watch(10_000);
   expect(await cluster.where('a.service')).toEqual([2]);
+});
+
+test.each([
+  ['stopped', stop],
+  ['killed', stubborn],
+])('a unit that was %s for its lease is reported as that, and has not failed', async (_, text) => {
+  await runOnSecond(text);
+  const view = await cluster.machine(1).registry.units.cluster();
+  const problems = new Set<string>();
+  const progress = new Set<string>();
+  view.onChange(() => {
+    const snapshot = view.snapshot();
+    const known = { snapshot, now: cluster.clock.now(), silentSince: null };
+    for (const { code } of findClusterProblems(known, createExplainer())) problems.add(code);
+    for (const copy of snapshot.assignments.get('a.service')?.values() ?? []) {
+      const { state, reason } = assignmentProgress(snapshot, copy);
+      progress.add(`${state}: ${reason}`);
+    }
+  });
+  // Five restarts for another reason would count as flapping.
+  for (let i = 0; i < 6; i += 1) {
+    cluster.store.outage(true, 'm2');
+    await watch(7_500);
+    cluster.store.outage(false, 'm2');
+    await watch(60_000);
+  }
+  await view.close();
+  expect([...problems]).toEqual(['unit-fenced']);
+  expect([...progress]).toContainEqual(expect.stringMatching(/^changing: .* its lease/));
+  expect([...progress]).not.toContainEqual(expect.stringMatching(/^failed/));
 });
 
 test('a unit that is killed at once after a pause of its machine is started again', async () => {

@@ -208,6 +208,7 @@ function schedulerOf(parts: MusterdParts): Scheduler {
         machine: machine.id,
         apiUrl: null,
         ttlSeconds: leaderTtlSeconds,
+        extendedTtlSeconds: 2 * leaderTtlSeconds,
       }),
     ),
     openView: () => registry.units.cluster(),
