@@ -91,6 +91,7 @@ export class World {
   leader: string | null = null;
   leaderSince = 0;
   /** Group of units, or `settings` for the metadata of machines → when a client last changed it. */
+  #lostTermEndedAt = -Infinity;
   readonly #requestedAt = new Map<string, number>();
   readonly #listeners = new Set<(paths: readonly string[]) => void>();
 
@@ -188,7 +189,9 @@ export class World {
   /** Unused unit files are removed later, and a flapping unit reports when it stops flapping. */
   #mayChangeWhenSettled(key: string): boolean {
     const path = this.#path(key);
-    if (path.startsWith('file/')) return true;
+    if (path.startsWith('file/') || path.startsWith('lost-term/')) return true;
+    // The leader returns to its usual lease when the record of the last lost term has expired.
+    if (path === 'leader') return this.#options.now() - this.#lostTermEndedAt < 5_000;
     return path.startsWith('state/') && this.states.get(path.slice(6))?.['flapping'] !== undefined;
   }
 
@@ -299,8 +302,13 @@ export class World {
         this.moves.readMaintenance(name, value);
         break;
       case 'leader':
+        // A leader writes its record again when it moves to another lease.
+        if (value !== null && this.leader !== null) break;
         this.leader = value === null ? null : by;
         this.leaderSince = now;
+        break;
+      case 'lost-term':
+        if (value === null) this.#lostTermEndedAt = now;
         break;
     }
   }

@@ -45,6 +45,21 @@ test('a leader stays if each renewal is answered only just before its deadline',
   await Promise.all([registry.close(), clock.advance(10_000)]);
 });
 
+test('a leader that resigns has not lost its term', async () => {
+  const clock = new VirtualClock();
+  const memory = new MemoryStore();
+  const knownStore = new MemoryIdentityStore();
+  const options = { prefix: '/muster', machineId: 'a', clock, log: silentLog(), knownStore };
+  const registry = openRegistryOn(memory.connect('a'), options);
+  const campaign = registry.campaign({ machine: 'a', apiUrl: null });
+  const { signal } = new AbortController();
+  const first = await campaign.lead(signal);
+  await first?.resign();
+  await campaign.lead(signal);
+  expect(memory.value(`/muster/lost-term/${first?.fence}`) ?? null).toBeNull();
+  await Promise.all([registry.close(), clock.advance(10_000)]);
+});
+
 describe('an extended lease', () => {
   /** @param change - replaces calls of the store of the first leader */
   async function setUp(change: (direct: Store, clock: VirtualClock) => Partial<Store>) {

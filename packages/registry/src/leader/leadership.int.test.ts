@@ -80,7 +80,8 @@ test('a leader that stalls is replaced and cannot commit when it continues', asy
 test('a leader that is cut off knows it before another one leads', async () => {
   const a = registry('a', proxy.endpoint);
   const b = registry('b', etcd.endpoint);
-  const first = await a.campaign({ machine: 'a', apiUrl: null }).lead(forEver());
+  const campaign = a.campaign({ machine: 'a', apiUrl: null, extendedTtlSeconds: 6 });
+  const first = await campaign.lead(forEver());
   if (first === null) throw new Error('leadership was not won');
   let endedAt = Number.POSITIVE_INFINITY;
   first.signal.addEventListener('abort', () => (endedAt = performance.now()));
@@ -91,6 +92,14 @@ test('a leader that is cut off knows it before another one leads', async () => {
   const wonAt = performance.now();
   expect(second).not.toBeNull();
   expect(endedAt).toBeLessThan(wonAt);
+
+  // The lost term gives the next one the extended lease from its beginning.
+  proxy.block(false);
+  await second?.resign();
+  const third = await campaign.lead(forEver());
+  expect(await leaderTtlSeconds()).toBe(6);
+  await third?.useLease('usual');
+  expect([await leaderTtlSeconds(), third?.signal.aborted]).toEqual([3, false]);
 }, 30_000);
 
 test('five campaigns through a flapping connection never lead together [nightly]', async () => {
