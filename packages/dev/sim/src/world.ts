@@ -303,7 +303,7 @@ export class World {
         break;
       case 'leader':
         // A leader writes its record again when it moves to another lease.
-        if (value !== null && this.leader !== null) break;
+        if (value !== null && by !== null && this.leader === by) break;
         this.leader = value === null ? null : by;
         this.leaderSince = now;
         break;
