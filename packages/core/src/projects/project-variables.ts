@@ -17,6 +17,7 @@ export const templateVariables: readonly string[] = [
   'HOME',
   'HOSTNAME',
   'MUSTER_ENV',
+  'MUSTER_LISTEN_HOST',
   'MUSTER_PREFIX',
   'NODE_ENV',
   'NPM_CONFIG_UPDATE_NOTIFIER',
