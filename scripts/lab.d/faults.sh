@@ -131,12 +131,6 @@ cpu_limit() {
   fi
 }
 
-# Gives the lab 20 times the weight of other labs.
-cpu_prefer() {
-  local v1=/sys/fs/cgroup/cpu/$CGROUP
-  if [[ -d $v1 ]]; then echo 20480 >"$v1/cpu.shares"; else echo 2000 >"/sys/fs/cgroup/$CGROUP/cpu.weight"; fi
-}
-
 # All machines share the kernel's wall clock, so musterd gets a module that shifts its Date.
 verb_clock() {
   machine_number "${1:-}"

@@ -11,7 +11,7 @@ verb_check() {
 
 verb_up() {
   local etcd_count=1 musterd=1 dist=$REPO/dist count='' i k t0 things=()
-  local installed=0 servers='' priority=0
+  local installed=0 servers=''
   MUSTERD_ENV=() BINDS=() SYSTEM='' SERVERS=0 NET_ADMIN=0 STORAGE=0
   lab_inside "$NAME"
   while (($#)); do
@@ -27,7 +27,6 @@ verb_up() {
       --system) SYSTEM=${2:-} && { [[ $SYSTEM == host ]] || system_is_known "$SYSTEM"; } && shift ;;
       --net-admin) NET_ADMIN=1 ;;
       --storage) STORAGE=1 ;;
-      --priority) priority=1 ;;
       --bind) BINDS+=("$(readlink -e -- "${2:-}")") || die "--bind: there is no directory '${2:-}'" && shift ;;
       --dist) dist=$(readlink -f -- "${2:-}") && shift ;;
       -*) die "unknown option '$1' of up (scripts/lab --help lists them)" ;;
@@ -65,7 +64,6 @@ verb_up() {
   clear_away
   trap 'trap - INT TERM; warn "interrupted; removing the lab"; clear_away; rm -f "$LOCK"; exit 130' INT TERM
   lay_out "$count" "$etcd_count" "$musterd" "$dist"
-  if ((priority)); then cpu_prefer; fi
   settings
   for ((k = 1; k <= ETCD_COUNT; k++)); do
     etcd_start "$k"

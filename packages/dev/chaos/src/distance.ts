@@ -35,7 +35,7 @@ const watched = [proxy, 'musterd.service', 'muster-etcd.service', ...sleepers.ma
 export async function runDistance(options: DistanceOptions): Promise<readonly Violation[]> {
   const { lab, roundTripMs, say } = options;
   // Unlike the bare system, this one has HAProxy, and Node.js for the shop.
-  const cluster = await Cluster.up(3, { servers: 3, system: 'trixie', priority: true }, lab);
+  const cluster = await Cluster.up(3, { servers: 3, system: 'trixie' }, lab);
   const outside = new Outside(lab);
   const observer = new Observer(lab.name, 3, (unit) => isShop(unit) || watched.includes(unit));
   try {

@@ -52,8 +52,6 @@ export interface UpOptions {
   readonly netAdmin?: boolean;
   /** The machines get this system's loop devices, and share the directory /mnt/shared. */
   readonly storage?: boolean;
-  /** The lab is preferred to others when CPU time is short. */
-  readonly priority?: boolean;
   /** false: the machines have no musterd. Default: true. */
   readonly musterd?: boolean;
   /** Environment of every musterd, for example `{ MUSTER_MACHINE_TTL: '4s' }`. */
@@ -156,7 +154,6 @@ export class Lab {
     if (!musterd) args.push('--no-musterd');
     if (options.netAdmin === true) args.push('--net-admin');
     if (options.storage === true) args.push('--storage');
-    if (options.priority === true) args.push('--priority');
     if (as !== undefined) args.push('--as', as);
     if (system !== undefined) args.push('--system', system);
     if (dist !== undefined) args.push('--dist', dist);
