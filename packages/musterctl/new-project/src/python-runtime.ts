@@ -58,18 +58,26 @@ export function readPythonRuntime(
   };
 }
 
+/** Matches a step of a command that runs a known server, up to the server's arguments. */
+const serverStep = new RegExp(
+  String.raw`(?<=^|[;&|])(\s*(?:(?:exec|env|python3? -m|ddtrace-run|newrelic-admin run-program|\w+=\S*)\s+)*(?:\S*/)?(${servers.join('|')}))( [^;&|]*)`,
+  'g',
+);
+
 /** Lets a server that would listen on 0.0.0.0 listen on :: where the machine's address is IPv6. */
 function withMachineFamily(command: string): string {
   const host = '${MUSTER_LISTEN_HOST:-0.0.0.0}';
-  // gunicorn and hypercorn also take an address of IPv4 in brackets.
-  const bind = `[${host}]`;
-  const hasAddress = /\s(?:-b|--bind|-c|--config)/.test(command);
-  return command
-    .replace(/(?<=\s(?:-b|--bind)[ =]"?)(?:0\.0\.0\.0)?(?=:\$)/g, () => bind)
-    .replace(/(?<=\s(?:-b|--host)[ =])0\.0\.0\.0(?!\S)/g, () => host)
-    .replace(/(?<=^|\s)(?<!install .*)gunicorn(?= )/, (name) =>
-      hasAddress ? name : `${name} --bind ${bind}:$PORT`,
-    );
+  return command.replace(serverStep, (_, program: string, server: string, words: string) => {
+    // gunicorn and hypercorn also take an address of IPv4 in brackets.
+    const changed = words
+      .replace(/(?<=\s(?:-b|--bind)[ =]?"?)(?:0\.0\.0\.0)?(?=:\$)/g, () => `[${host}]`)
+      .replace(/(?<=\s(?:-b|--host)[ =]"?)0\.0\.0\.0(?=[\s"]|$)/g, () => host);
+    const hasAddress =
+      server !== 'gunicorn' ||
+      /\s(?:-b|--bind|-c|--config)|GUNICORN_CMD_ARGS/.test(program + words) ||
+      /^bind\b/m.test(readIfPresent('gunicorn.conf.py') ?? '');
+    return hasAddress ? program + changed : `${program} --bind [${host}]:$PORT${words}`;
+  });
 }
 
 function forUnit(command: string, build: boolean): string {

@@ -94,6 +94,24 @@ describe('the stack python', () => {
     expect(warnings).toEqual([]);
   });
 
+  test.each([
+    ['uvicorn a:b --host "0.0.0.0"', `--host \\"${host}\\"`],
+    ['gunicorn -b0.0.0.0:$PORT a:b', `-b[${host}]:`],
+    ['python -c 1 && .venv/bin/gunicorn a:b', `bin/gunicorn ${bind} a:b`],
+    ['echo starting gunicorn now; exec gunicorn a:b', `gunicorn now; exec gunicorn ${bind} a:b`],
+    ['python app.py --bind 0.0.0.0:$PORT', '--bind 0.0.0.0:'],
+    ['bin/start-nginx gunicorn a:b', 'gunicorn a:b'],
+  ])('changes only the address of a known server in %s', (start, expected) => {
+    expect(read(readPython, flask, { start }).values['start']).toContain(expected);
+  });
+
+  test('leaves the address of gunicorn.conf.py alone', () => {
+    const files = { ...flask, 'gunicorn.conf.py': 'bind = "unix:/tmp/a"' };
+    expect(read(readPython, files, { start: 'gunicorn a:b' }).values['start']).toBe(
+      'sh -c "gunicorn a:b"',
+    );
+  });
+
   test('starts the server as a module without a build', () => {
     const { values } = read(readPython, flask, { build: false, start: 'python a; gunicorn a:b' });
     expect(values['start']).toBe(`sh -c "python3 a; python3 -m gunicorn ${bind} a:b"`);
