@@ -25,10 +25,15 @@ interface MissingReach {
   readonly failure: string | null;
 }
 
-/** Returns null if all expected proxies reach the copy, or if it replaces no working one. */
+/** Returns null if all expected proxies reach the copy, or more than those do, or it replaces none. */
 export function missingReachOf(snapshot: ClusterSnapshot, copy: Copy): MissingReach | null {
   const address = addressOfCurrentRun(snapshot, copy);
   if (address?.expectedProxies === undefined) return null;
+  // A proxy always reaches its own machine, which must not keep a copy where the others do not.
+  const reaching = [...snapshot.proxies.values()].filter(
+    (proxy) => hasProbed(proxy, address) && unreachablePort(proxy, address) === undefined,
+  );
+  if (reaching.length > address.expectedProxies.length) return null;
   let isOutstanding = false;
   for (const proxy of address.expectedProxies) {
     const report = snapshot.proxies.get(proxy);

@@ -102,10 +102,11 @@ export async function play(
   count: number,
   steps: () => Promise<void>,
   lines = blueGreenPace,
+  proxies?: number,
 ): Promise<void> {
   pace = lines;
   const scenario = lines.includes('blue-green') ? 'blue-green' : 'routes';
-  const options = { ...common, scenario, seed: 1, minutes: 0, machines } as const;
+  const options = { ...common, scenario, seed: 1, minutes: 0, machines, proxies } as const;
   const { violation, trace } = await new RoutesSimulation(options)
     .run(async (...given) => {
       [sim.scene, sim.advance, sim.served] = [...given, []];

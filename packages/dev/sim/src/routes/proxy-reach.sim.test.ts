@@ -63,8 +63,12 @@ function servesUntil(isDone: () => boolean): Promise<number> {
 const isDrained = (): boolean => record('maintenance/m1').includes('"drained"');
 
 /** Runs the steps while the only instance is on the machine of a proxy. */
-function playBesideProxy(machines: number, steps: () => Promise<void>): Promise<void> {
-  return play(machines, 1, () => moveToProxy().then(steps), rolling);
+function playBesideProxy(
+  machines: number,
+  steps: () => Promise<void>,
+  proxies?: number,
+): Promise<void> {
+  return play(machines, 1, () => moveToProxy().then(steps), rolling, proxies);
 }
 
 test('a drain keeps the instance that the proxy reaches, and names the proxy and the port', () =>
@@ -90,6 +94,20 @@ test.each([
     expect(places()).toEqual([open]);
   }),
 );
+
+test('a machine that only its own proxy reaches can be drained', () =>
+  playBesideProxy(
+    3,
+    async () => {
+      cut(['m2', 'm3']);
+      for (const id of ['m2', 'm3']) site(id).probes.set(site('m1').ip, 'dropped');
+      await pass(70);
+      ask('drain', 'm1');
+      await until(isDrained);
+      expect(places()).toEqual([expect.stringMatching(/m2|m3/)]);
+    },
+    3,
+  ));
 
 test('a drain that stops an instance first fails if the proxy reaches it on no machine', () =>
   play(

@@ -76,7 +76,13 @@ export class RoutesSimulation {
   #violation: Violation | null = null;
   #drawn = 0;
 
-  constructor(options: SimulationOptions & { readonly machines?: number }, plant: Plant = nothing) {
+  constructor(
+    options: SimulationOptions & {
+      readonly machines?: number;
+      readonly proxies?: number | undefined;
+    },
+    plant: Plant = nothing,
+  ) {
     const clock = new VirtualClock({ turns: 1 });
     const random = new Random(options.seed);
     const sites: Site[] = [];
@@ -112,7 +118,7 @@ export class RoutesSimulation {
     const etcd = new SimEtcd({ ...this.#scene, servers: [], random, onOutage: () => nothing });
     const [size, entries] = [
       options.machines ?? random.pick(this.#rollouts ? [2, 3, 3] : [1, 2, 2, 3, 3]),
-      random.pick([1, 2, 2]),
+      options.proxies ?? random.pick([1, 2, 2]),
     ];
     for (let i = 1; i <= size; i += 1) sites.push(this.#createSite(i, etcd, i <= entries));
   }
