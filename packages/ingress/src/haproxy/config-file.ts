@@ -22,6 +22,7 @@ import {
 import {
   firstAttemptLines,
   firstAttemptSocket,
+  preventsRepeats,
   repeatBackendLines,
   repeatRoutingLines,
 } from './repeat.ts';
@@ -423,9 +424,10 @@ function routing(
         const name = backendNameOf(routeKey({ host, path }));
         const matches = routeCondition(host, path);
         const reuses = hasReuseBackend(route, directives.get(host));
+        const repeats = repeatsGets && !preventsRepeats(directives.get(host));
         return [
           ...(reuses ? reuseRoutingLines(name, matches, limit) : []),
-          ...(repeatsGets ? repeatRoutingLines(route, name, matches, limit) : []),
+          ...(repeats ? repeatRoutingLines(route, name, matches, limit) : []),
           path !== '/' && `use_backend ${name} if ${matches}`,
         ];
       }),

@@ -5,7 +5,7 @@ import { slotCapacity } from './reuse.ts';
  * A GET that is open in a power cut is repeated once. The route's own backend cannot do that: it has
  * 120 retries, and would also repeat a GET that crashes its instance. So the request passes the
  * frontend twice. If musterd or keepalive ends the connection to the instance, the inner pass closes
- * or responds with 425, and the outer pass retries. After a crash, the inner pass responds with 502.
+ * or responds with 425, and the outer pass retries. After an earlier crash, the inner pass responds with 502.
  */
 
 /** The name of the socket for a request's first attempt, and of its listener. */
@@ -28,6 +28,11 @@ export function firstAttemptLines(): string[] {
     `acl machine-silent date,sub(txn.began) -m int ge ${keepaliveSeconds}`,
     `http-after-response set-status 425 if ${isDropped} machine-silent`,
   ];
+}
+
+/** Whether a host's directives would mean something else in the inner pass, or look like a power cut. */
+export function preventsRepeats(directives = ''): boolean {
+  return /\b(?:silent-drop|reject|abortonclose|req[._]ver)\b|%HV/.test(directives);
 }
 
 /**
@@ -56,8 +61,8 @@ export function repeatBackendLines(runtime: string): string[] {
     'timeout server 24d',
     'retry-on conn-failure empty-response 425',
     'retries 1',
-    // HAProxy does not retry after an interim response, such as 103.
-    'http-response set-status 502 if { status 425 } { srv_name -m str first }',
+    // The inner pass closes the connection of a client that it turns away, but only its own.
+    'http-after-response set-header connection close if { status 429 503 }',
     'use-server first if TRUE',
     `server first '${runtime}/${firstAttemptSocket}.sock' weight 0 ${options}`,
     // With only one such server, HAProxy would pause before the retry.

@@ -111,6 +111,20 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
     expect([...near.requests, ...far.requests]).toHaveLength(1);
   });
 
+  test('a directive that closes the connection is not taken for a power cut', async () => {
+    records.set('route-haproxy.a.test', 'http-request reject if { path /closed }');
+    await entry.loaded();
+    await expect(entry.ask(`${a}closed`)).rejects.toThrow(/hang up|ECONNRESET/);
+  });
+
+  test('a client that is turned away loses its connection', async () => {
+    records.set('route-haproxy.a.test', 'http-request deny deny_status 503');
+    await entry.loaded();
+    const request = entry.request(a, { headers: { connection: 'keep-alive' } }).end();
+    const [response] = (await once(request, 'response')) as IncomingMessage[];
+    expect([response?.resume().statusCode, response?.headers.connection]).toEqual([503, 'close']);
+  });
+
   test('a lost machine that still answers finishes its requests', async () => {
     const { answer, response } = await openAtFar();
     records.addresses.put('far', null);
