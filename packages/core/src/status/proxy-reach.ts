@@ -11,7 +11,8 @@ import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Address } from '../model/address.ts';
 import { movesUnderWay } from '../model/move.ts';
 import { isUpgraded } from '../model/releases.ts';
-import type { ProxyReport } from '../model/route.ts';
+import type { ProxyReport, UnconnectableCopy } from '../model/route.ts';
+import { dropsLargePackets } from '../text/packet-size.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { withoutSurgePrefix } from '../unit-file/surge-name.ts';
 
@@ -31,15 +32,19 @@ export function missingReachOf(snapshot: ClusterSnapshot, copy: Copy): MissingRe
   if (address?.expectedProxies === undefined) return null;
   // A proxy always reaches its own machine, which must not keep a copy where the others do not.
   const reaching = [...snapshot.proxies.values()].filter(
-    (proxy) => hasProbed(proxy, address) && unreachablePort(proxy, address) === undefined,
+    (proxy) => hasProbed(proxy, address) && unreachableCopy(proxy, address) === undefined,
   );
   if (reaching.length > address.expectedProxies.length) return null;
   let isOutstanding = false;
   for (const proxy of address.expectedProxies) {
     const report = snapshot.proxies.get(proxy);
-    const port = unreachablePort(report, address);
-    if (port !== undefined)
-      return { address, failure: `the proxy on ${proxy} cannot connect to its port ${port}` };
+    const unreachable = unreachableCopy(report, address);
+    if (unreachable !== undefined) {
+      const { port, mtu } = unreachable;
+      const cause = mtu === undefined ? '' : `, because the network ${dropsLargePackets(mtu)}`;
+      const failure = `the proxy on ${proxy} cannot connect to its port ${port}${cause}`;
+      return { address, failure };
+    }
     isOutstanding ||= !hasProbed(report, address);
   }
   return isOutstanding ? { address, failure: null } : null;
@@ -102,7 +107,7 @@ function isFailedAttempt({ moves }: ClusterSnapshot, { unit, machine }: Copy): b
 /** Whether the proxy reaches the address. If it is down or not probed yet, the last result counts. */
 function reached(proxy: ProxyReport, address: Address): boolean {
   if (address.routes === undefined) return false;
-  if (address.isUp && unreachablePort(proxy, address) !== undefined) return false;
+  if (address.isUp && unreachableCopy(proxy, address) !== undefined) return false;
   if (address.isUp && hasProbed(proxy, address)) return true;
   return address.expectedProxies?.includes(proxy.machine) === true;
 }
@@ -111,7 +116,10 @@ function hasProbed(proxy: ProxyReport | undefined, { modRevision }: Address): bo
   return (proxy?.probedRevision ?? 0) >= modRevision;
 }
 
-function unreachablePort(proxy: ProxyReport | undefined, copy: Copy): number | undefined {
+function unreachableCopy(
+  proxy: ProxyReport | undefined,
+  copy: Copy,
+): UnconnectableCopy | undefined {
   const { unit, machine } = copy;
-  return proxy?.unreachable?.find((each) => each.unit === unit && each.machine === machine)?.port;
+  return proxy?.unreachable?.find((each) => each.unit === unit && each.machine === machine);
 }

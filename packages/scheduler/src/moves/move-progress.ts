@@ -25,8 +25,8 @@
  *   has changed or the new machine can no longer take it.
  * - `fails`: a unit has failed on the new machine. If all old copies still run, they become the
  *   holders again. `mover.ts` decides what follows: a drain tries up to three machines, and so does
- *   a rolling update without a health check, while a user's move goes back. Units that were down
- *   before the move get no further attempt.
+ *   a rolling update unless a health check has failed, while a user's move goes back. Units that
+ *   were down before the move get no further attempt.
  *
  * These rules must always hold:
  *

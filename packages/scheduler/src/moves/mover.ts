@@ -1,5 +1,6 @@
 import type { MaintenanceTask, Maintenance } from '@muster/core/model/maintenance';
 import type { RequestedMove, StartedMove } from '@muster/core/model/move';
+import { blockingFailure, rollingUpdateOf } from '@muster/core/status/failed-change';
 import type { Host } from '../hosts/host.ts';
 import type { Model } from '../model/model.ts';
 import type { MoveState, Plan } from '../placement/plan.ts';
@@ -127,8 +128,12 @@ class Mover {
     // More moves can fail at once than may start at once. Their old copies run on meanwhile.
     if (from.id === drained && !this.#slots.mayStart()) return this.#postpone(ended);
     const group = (isRolling ? updatedAffinityGroupOf : affinityGroupOf)(this.#model, spec, from);
-    // With a health check, the first failure fails the rolling update, as it does in place.
-    const isFinal = isRolling && group.some(({ requirements }) => requirements.check !== null);
+    // With a health check, the first failure is final, as it is in place. If the update still
+    // runs, the check has passed and a proxy could not connect, which another machine may cure.
+    const isFinal =
+      isRolling &&
+      group.some(({ requirements }) => requirements.check !== null) &&
+      !units.some((name) => this.#isUpdateRunning(name));
     const departure =
       !isFinal && failedOn.length < maxAttempts
         ? decideMove(this.#model, group, from, {
@@ -145,6 +150,13 @@ class Mover {
     if (departure?.type === 'waits' && !isBetween) return this.#postpone(ended);
     if (isRolling) return void this.#moves.push({ ...ended, failedOn, isOver: true });
     this.#noteFailure(asker.machine, ended);
+  }
+
+  #isUpdateRunning(name: string): boolean {
+    const { snapshot } = this.#model;
+    const unit = snapshot.units.get(name);
+    if (unit === undefined || rollingUpdateOf(snapshot, name) === null) return false;
+    return blockingFailure(snapshot, unit) === null;
   }
 
   #postpone(ended: RequestedMove): void {

@@ -364,14 +364,14 @@ function vanishingOf(
   return { code: 'vanished', reason, invocationId: null };
 }
 
-/** Returns the copy's fault. Without a health check, a rolling move tries other machines first. */
+/** Returns the copy's fault. A rolling move tries other machines first, unless a health check fails. */
 function faultOfMember(plan: PlanState, { unit, copy }: ChangeMember): ChangeFault | null {
   const { model } = plan;
   const isTriedElsewhere = movesUnderWay(model.snapshot.moves).some(({ asker, units }) => {
     return asker.type === 'rolling' && units.includes(unit.name);
   });
-  if (!isTriedElsewhere || requirementsOf(model, copy).check !== null)
-    return rollingUpdateFaultOf(model, copy) ?? reachFaultOf(plan, copy);
+  if (!isTriedElsewhere) return rollingUpdateFaultOf(model, copy) ?? reachFaultOf(plan, copy);
+  if (requirementsOf(model, copy).check !== null) return rollingUpdateFaultOf(model, copy);
   const crash = crashFaultOf(model, copy);
   return crash?.code === 'crashed' ? crash : null;
 }

@@ -160,6 +160,18 @@ test('the update of an only instance fails where the proxy cannot reach it', () 
     await servesUntil(() => versions().join() === 'v1');
   }));
 
+test.each([
+  ['m2', 'm3'],
+  ['m3', 'm2'],
+])('the update of an only instance that cannot use %s takes %s', (closed, open) =>
+  playBesideProxy(3, async () => {
+    cut([closed]);
+    deploy('v2', { count: 1 });
+    await until(isAtRest('v2', 1));
+    expect(places()).toEqual([open]);
+  }),
+);
+
 test.each([rolling, parallel, blueGreen])(
   'an update with %j stops at the first unreachable instance, and is rolled back',
   (pace) =>
