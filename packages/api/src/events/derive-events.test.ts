@@ -332,6 +332,12 @@ describe('states', () => {
       'unit-state: web.service on 1234abcd: inactive (dead): the host has it | reason=the host has it',
     ],
     [
+      'muster stops it for the lease',
+      null,
+      state({ activeState: 'inactive', subState: 'dead', isFenced: true }),
+      'unit-state: web.service on 1234abcd: inactive (dead): stopped for its lease | reason=stopped for its lease',
+    ],
+    [
       'systemd refuses',
       state(),
       state({ loadState: 'masked', activeState: 'inactive', subState: 'dead' }),

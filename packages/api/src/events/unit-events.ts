@@ -6,7 +6,7 @@ import { processActivityOf } from '@muster/core/status/activity';
 import {
   healthCheckNote,
   describeCrash,
-  failureStatusText,
+  endStatusText,
   describeFlapping,
 } from '@muster/core/status/failure-phrases';
 import { escapeControls } from '@muster/core/text/printable';
@@ -193,7 +193,7 @@ export function unitStateEvent(
   const crash = details.changed.includes('crash') ? after.crash : undefined;
   const reason =
     after.problem ??
-    failureStatusText(after) ??
+    endStatusText(after) ??
     describeFlapping(after) ??
     (crash === undefined ? healthCheckNote(after) : describeCrash(unit, crash));
   const hasBegun = before === null || before.since !== after.since;
@@ -207,7 +207,7 @@ function isUnitChange(before: UnitState, after: UnitState): boolean {
     describeState(before) !== describeState(after) ||
     before.problem !== after.problem ||
     before.hash !== after.hash ||
-    failureStatusText(before) !== failureStatusText(after) ||
+    endStatusText(before) !== endStatusText(after) ||
     (before.flapping === undefined) !== (after.flapping === undefined) ||
     ranAgain(before, after)
   );

@@ -6,7 +6,7 @@ import type { ProblemFinder } from './finder.ts';
 const frequentLosses = 3;
 
 export const slowMachineRemedy =
-  'The likely cause is too little CPU, and otherwise a slow disk or network. Add CPU, or limit busy units with CPUQuota=. To tolerate longer pauses, raise machine.ttl on all machines.';
+  'Unless etcd or the network was down, the likely cause is too little CPU, and otherwise a slow disk. Add CPU, or limit busy units with CPUQuota=. To tolerate longer pauses, raise machine.ttl on all machines.';
 
 export const findUnstableLeader: ProblemFinder = ({ snapshot: { lostTerms } }) => {
   if (lostTerms.size < frequentLosses) return [];

@@ -26,6 +26,11 @@ export function failureStatusText(
   return exit === undefined ? null : formatProcessExit(exit);
 }
 
+/** Like `failureStatusText`, but also names a stop by muster. */
+export function endStatusText(state: UnitState): string | null {
+  return state.isFenced === true ? 'stopped for its lease' : failureStatusText(state);
+}
+
 /**
  * Returns why a launched unit is down because of a failure. Null if the unit is up or starting, it
  * has ended successfully, or its result is not known yet.
@@ -43,8 +48,7 @@ export function unitFailureReason(state: UnitState): string | null {
  * @param failures - the unit's failures on all machines
  */
 export function describeUnitProblems(state: UnitState, failures: Attempts | null): string | null {
-  const end = state.isFenced === true ? 'stopped for its lease' : failureStatusText(state);
-  const why = unitRefusalReason(state) ?? end;
+  const why = unitRefusalReason(state) ?? endStatusText(state);
   const given =
     why !== null && !isActive(state) && failures?.isExhausted === true
       ? `given up after ${failures.attempts} further attempts`
