@@ -62,6 +62,10 @@ test('the wall clock of a running musterd can be shifted', async () => {
     /clock of this machine was set/,
   );
   expect(await mainPid()).toBe(before);
+  const request = `http.get({ socketPath: '/run/muster/muster.sock', path: '/v1/version' },
+    (response) => console.log(response.resume().headers.date))`;
+  const date = await lab.sh(3, `node -e ${quote(request)}`);
+  expect(Date.parse(date)).toBeCloseTo(Date.now() - 7_200_000, -5);
   const times = 'JSON.stringify([Date.now(), +new Date(), +new Date(5)])';
   const shown = await lab.sh(3, `node -r /etc/lab-clock.cjs -p ${quote(times)}`);
   const shifted = expect.closeTo(Date.now() - 7_200_000, -5);
