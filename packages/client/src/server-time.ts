@@ -5,7 +5,8 @@ const timeoutMs = 10_000;
 
 /**
  * Asks a musterd for its time, in ms since the epoch and rounded down to a second. Its certificate
- * is not verified, because a wrong clock would make that fail, so use the result only in messages.
+ * is not verified, because a wrong clock would make that fail. So the result may cast doubt on the
+ * local clock, but must never replace it.
  * @param url - `http://…` or `https://…`
  * @returns null if there is no response
  */

@@ -99,7 +99,7 @@ function watchClock(
     },
     onStep: () => member?.checkCertificates(),
     onSkew: (clockSkew: MachineSelfReport['clockSkew']) => {
-      clock.differsFromLeader = clockSkew !== undefined;
+      clock.skew = clockSkew;
       updateMachine({ clockSkew });
     },
     onChecked: bootTimeWriter(running.config.runtime, { clock, log }),

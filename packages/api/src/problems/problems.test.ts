@@ -132,7 +132,7 @@ describe('machines', () => {
       {
         code: 'clock-skew',
         title: `The clock of ${idOf(1)} is behind`,
-        why: `It differs by 200d from that of the leader, ${idOf(0)}.`,
+        why: `It differs by 200d from that of the leader, ${idOf(0)}. Beyond 10min, old backups, images and uploads are no longer deleted.`,
         machines: [idOf(1)],
       },
     ]);

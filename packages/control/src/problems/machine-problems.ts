@@ -127,7 +127,7 @@ function wrongClock(
   return {
     subject: id,
     title: `The clock of ${id} is ${skew.isBehind === true ? 'behind' : 'ahead'}`,
-    why: `It differs by ${span} from that of ${others}.`,
+    why: `It differs by ${span} from that of ${others}. Beyond 10min, old backups, images and uploads are no longer deleted.`,
     remedy: 'Set the clock that is wrong, and keep it set: timedatectl set-ntp true',
     machines: [id],
   };

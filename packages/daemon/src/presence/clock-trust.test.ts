@@ -52,12 +52,14 @@ test.each([
 });
 
 test('a single machine trusts its clock at once, and a follower only if it agrees', () => {
-  clock.differsFromLeader = true;
+  clock.skew = { leader: 'a', ms: 11 * minuteMs };
   {
     using _term = lead();
     expect(clock.isTrusted()).toBe(true);
   }
   expect(clock.isTrusted()).toBe(false);
+  clock.skew = { leader: 'a', ms: 9 * minuteMs };
+  expect(clock.isTrusted()).toBe(true);
 });
 
 test('scripts get the time of the boot only while the clock is trusted', async () => {

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { ClusterSnapshot } from '@muster/core/interfaces/cluster-view';
+import type { ClockSkew } from '@muster/core/model/machine';
 import { nowForExpiry } from '@muster/core/runtime/clock';
 import type { Clock } from '@muster/core/runtime/clock';
 import type { ClockAndLog } from '@muster/core/runtime/log';
@@ -7,11 +8,15 @@ import { writeFileAtomically } from '@muster/host/state-files/atomic-file';
 
 /** A smaller change of the wall clock is no step. */
 export const toleranceMs = 30_000;
+/** A clock without NTP drifts by minutes, and that must not suspend all cleanup for good. */
+const harmlessSkewMs = 600_000;
 const distrustMs = 3_600_000;
 /** The other machines have compared their clocks with that of a new leader after this time. */
 const comparedWithinMs = 90_000;
 
 type Machines = ClusterSnapshot['machines'];
+
+const isHarmful = (skew: ClockSkew | undefined): boolean => (skew?.ms ?? 0) > harmlessSkewMs;
 
 /**
  * The clock of musterd, which also says whether its wall clock may be trusted. It may not for an hour
@@ -20,7 +25,7 @@ type Machines = ClusterSnapshot['machines'];
  */
 export class WatchedClock implements Clock {
   /** `watchClockSkew` keeps this up to date. */
-  differsFromLeader = false;
+  skew: ClockSkew | undefined;
   readonly #base: Clock;
   #bootTime: number;
   #setAt = -Infinity;
@@ -43,12 +48,15 @@ export class WatchedClock implements Clock {
     if (Math.abs(bootTime - this.#bootTime) > toleranceMs) this.#setAt = monotonic;
     this.#bootTime = bootTime;
     if (monotonic - this.#setAt < distrustMs) return false;
-    if (this.#term === null) return !this.differsFromLeader;
+    if (this.#term === null) return !isHarmful(this.skew);
 
     const { id, since } = this.#term;
     const others = [...this.#term.machines().values()].filter((machine) => machine.id !== id);
     if (others.length > 0 && monotonic - since < comparedWithinMs) return false;
-    return others.filter(({ clockSkew }) => clockSkew?.leader === id).length <= others.length / 2;
+    const disagreeing = others.filter(
+      ({ clockSkew: skew }) => skew?.leader === id && isHarmful(skew),
+    );
+    return disagreeing.length <= others.length / 2;
   };
 
   /** Lets the other machines judge the clock of the machine `id`, for one term as the leader. */

@@ -57,6 +57,7 @@ function plan(
     records,
     { certificates: directory, ingressMachines: ['m1', 'm2', 'm3'] },
     now,
+    true,
   );
 }
 
